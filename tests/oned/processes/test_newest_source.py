@@ -9,6 +9,7 @@ import pytest
 
 from oned.cli.command import exit_code
 from oned.cli.programs.onezone.reclaim import reclaim
+from oned.cli.server import units
 from oned.cli.server.onedb import onedb, recover
 from oned.cli.toolkit import outages
 from oned.storage.archive.files import Archive
@@ -126,6 +127,19 @@ def test_a_survivor_takes_what_the_archive_has(archived, tmp_path):
     assert documents_after_a_write(archived) == ["acknowledged", "new"]
 
 
+def test_a_restore_goes_on_without_its_archive_only_if_told_to(archived, tmp_path):
+    archived.run("onedb", "backup", tmp_path / "zone.bck")
+    write_and_archive(archived, "later")
+    archived.down()
+    (tmp_path / "archive").rename(tmp_path / "unmounted")
+    database(archived, FIRST).write_text("no database" * 1000)
+    restore = ("onedb", "restore", tmp_path / "zone.bck", "--recovery-key", tmp_path / "key")
+    assert "add --without-archive" in archived.run(*restore, code=255)
+    assert not list(archived.directory.rglob("*.replaced-*"))
+    archived.run(*restore, "--without-archive")
+    assert documents_after_a_write(archived) == ["new"]
+
+
 def test_the_operators_recovery_reports_a_newer_archive(archived):
     archived.kill(archived.listed()[0])
     write_and_archive(archived, "acknowledged")
@@ -174,7 +188,8 @@ def test_one_command_takes_three_running_servers_back_in_time(tmp_path, monkeypa
             auth_file=inside.auth_file, zone_endpoint=own.endpoint, bootstrap=""
         ).items():
             monkeypatch.setenv(name, value)
-        monkeypatch.setattr(recover, "systemctl", systemctl)
+        monkeypatch.setattr(units, "systemctl", systemctl)
+        monkeypatch.setattr(units, "is_installed", lambda: True)
         monkeypatch.setattr(recover, "DEFAULT_VAR", database(site, FIRST).parent)
         for name in ("a", "b"):
             allocate(site, site.leader(), name)

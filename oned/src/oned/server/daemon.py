@@ -10,6 +10,7 @@ import gc
 import os
 import signal
 import tempfile
+import uuid
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from functools import partial
@@ -118,6 +119,8 @@ def _floating(config: Config) -> list[Floating]:
 def init(config: Config, environment: Environment) -> int:
     """Create the database of a new zone, and return the exit code.
 
+    Without any certificate, the zone gets a new UUID, for which ``oned setup`` then makes a CA.
+
     Raises:
         OnedError: a zone already exists, or credentials are missing.
     """
@@ -129,7 +132,10 @@ def init(config: Config, environment: Environment) -> int:
         zone_uuid = ""
         if not config.federation.solo:
             certificate = config.peer.directory / f"{environment.server_name}.crt"
-            zone_uuid = pki.identity(certificate).zone_uuid
+            has_zone = config.path.with_name("ca").joinpath(pki.AUTHORITY_KEY).exists() or any(
+                config.peer.directory.glob("*.crt")
+            )
+            zone_uuid = pki.identity(certificate).zone_uuid if has_zone else str(uuid.uuid4())
         if not store.state.initialised:
             copy_detection.settle(store, solo=config.federation.solo)
         database.bootstrap(store, config, environment, zone_uuid=zone_uuid)

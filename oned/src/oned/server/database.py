@@ -101,6 +101,10 @@ def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uu
         config=config,
         key=key,
     )
+    try:
+        ssh.create_key(environment.ssh_directory)
+    except PeerError as error:
+        _log.warning("the SSH key for hosts cannot be created", error=str(error))
     store.bootstrap(
         change,
         zone_uuid=zone_uuid,
@@ -108,10 +112,6 @@ def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uu
         configuration=Configuration(() if server is None else (server,)),
     )
     service_files.provide(environment.var, store)
-    try:
-        ssh.create_key(environment.ssh_directory)
-    except PeerError as error:
-        _log.warning("the SSH key for hosts cannot be created", error=str(error))
     _log.info("zone created", server=environment.server_name, solo=solo)
 
 

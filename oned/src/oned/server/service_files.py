@@ -6,6 +6,7 @@ after a failover.
 
 import os
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import structlog
@@ -13,7 +14,9 @@ import structlog
 from oned.base import textfiles
 from oned.base.errors import StorageError
 from oned.model.accounts import services
+from oned.model.federation import membership
 from oned.model.tables.entry import Reader
+from oned.model.zones import Zone
 from oned.storage.backup import write_whole
 
 SERVICES = ("sunstone", "onegate", "oneflow", "oneform", "oneks")
@@ -29,6 +32,9 @@ virtualmachine:
   forecast_far: {enabled: false}
 """
 """The content of forecast.conf. FireEdge serves no page while that file's folder is missing."""
+
+ENDPOINTS = ".one/zone_servers"
+"""Lists the URLs of the zone's servers, so that a machine with a copy of ``.one`` can find it."""
 
 _log = structlog.get_logger()
 
@@ -53,6 +59,13 @@ def write(var: Path, path: Path, text: str) -> None:
     _give_to_owner(path, var)
 
 
+def read_endpoints(var: Path) -> list[str]:
+    """Return the URLs in ``ENDPOINTS`` of the state directory ``var``; none if it is unreadable."""
+    with suppress(OSError, ValueError):
+        return (var / ENDPOINTS).read_text(encoding="utf-8").split()
+    return []
+
+
 def missing_forecasts(var: Path) -> Iterator[tuple[Path, str]]:
     """Yield the path and text of FireEdge's forecast.conf, unless ``var`` has a probes folder."""
     probes = var / "remotes" / "etc" / "im"
@@ -63,6 +76,10 @@ def missing_forecasts(var: Path) -> Iterator[tuple[Path, str]]:
 def _wanted(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
     """Yield the path and text of each service file that has to be written in ``var``."""
     yield from _missing_credentials(var, reader)
+    zone = Zone.load(reader, membership.zone_id(reader))
+    endpoints = [server.get("ENDPOINT", "") for server in zone.servers.values()] if zone else []
+    if endpoints != read_endpoints(var):
+        yield var / ENDPOINTS, "".join(f"{endpoint}\n" for endpoint in endpoints)
     # In a pod, the parent of mounted hook scripts belongs to root, and FireEdge runs elsewhere.
     remotes = var / "remotes"
     if not remotes.exists() or os.access(remotes, os.W_OK) or (remotes / "etc").exists():

@@ -58,6 +58,17 @@ async def find(
     return list(await asyncio.gather(*map(ask, members)))
 
 
+async def with_leader(endpoints: Sequence[str]) -> str:
+    """Return the first of these API URLs whose server knows a leader, or "" if none does.
+
+    They are asked over HTTPS too, since a server may refuse plain HTTP from another machine.
+    """
+    endpoints = [*endpoints, *(url.replace("http:", "https:", 1) for url in endpoints)]
+    answers = await asyncio.gather(*map(original_probe.ask, endpoints))
+    pairs = zip(endpoints, answers, strict=True)
+    return next((endpoint for endpoint, answer in pairs if answer and answer["has_leader"]), "")
+
+
 def objection(servers: Sequence[Server], last: tuple[int, int]) -> str:
     """Return why a rebuild here would needlessly lose data, or an empty string.
 

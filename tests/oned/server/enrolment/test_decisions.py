@@ -6,13 +6,13 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from oned.base.errors import JoinError
-from oned.config import AUTO, SOLO, Config, default_text, for_member, load_environment, parse_config
+from oned.config import AUTO, Config, default_text, for_member, load_environment, parse_config
 from oned.net import pki
-from oned.server.enrolment import first_server
-from oned.server.enrolment.first_server import Database, Found, Step, decide
 from oned.server.enrolment.invitations import Invitation, Invitations
+from oned.server.enrolment.machine import observe
 from oned.server.enrolment.renewal import is_due
 from oned.server.enrolment.tokens import Token
+from oned.server.sealing.layout import Layout
 
 NOW = 1000.0
 
@@ -57,39 +57,6 @@ def test_invitation_ends_with_its_time_or_the_next_one(tmp_path):
     assert list((tmp_path / "invitations").iterdir()) == []
 
 
-@pytest.mark.parametrize(
-    ("changes", "steps"),
-    [
-        ({}, (Step.CREDENTIALS, Step.CERTIFICATE, Step.DATABASE)),
-        ({"credentials": True}, (Step.CERTIFICATE, Step.DATABASE)),
-        ({"server_id": 0}, (Step.CREDENTIALS, Step.CERTIFICATE, Step.DATABASE)),
-        ({"server_id": 1}, ()),
-        ({"managed": True}, ()),
-        ({"certificate": True}, ()),  # it has joined, or lost its disk
-        ({"certificate": True, "begun": True}, (Step.CREDENTIALS, Step.CERTIFICATE, Step.DATABASE)),
-        ({"database": Database.OTHER}, ()),
-        ({"server_id": SOLO}, (Step.CREDENTIALS,)),
-        ({"server_id": SOLO, "credentials": True}, ()),
-        ({"server_id": SOLO, "database": Database.OTHER}, ()),
-        # OpenNebula's way: alone at first, then SERVER_ID is set.
-        ({"server_id": 0, "credentials": True, "database": Database.ALONE}, (Step.CERTIFICATE,)),
-        ({"server_id": 0, "certificate": True, "database": Database.ALONE}, ()),
-        ({"certificate": True, "database": Database.RENAMED}, (Step.NAME,)),
-        ({"managed": True, "database": Database.RENAMED}, ()),
-    ],
-)
-def test_only_a_first_server_is_given_what_it_lacks(changes, steps):
-    found = {
-        "server_id": AUTO,
-        "managed": False,
-        "credentials": False,
-        "certificate": False,
-        "begun": False,
-        "database": Database.NONE,
-    }
-    assert decide(Found(**{**found, **changes})) == steps
-
-
 def test_certificate_is_due_in_its_last_third_or_when_the_ca_changes(tmp_path):
     authority = pki.create_authority(tmp_path / "ca")
     path = pki.issue_server(authority, "a", hosts=(), directory=tmp_path, days=300)
@@ -120,5 +87,4 @@ def test_settings_for_another_server_differ_in_the_id_alone(text):
 def test_a_zone_that_somebody_else_makes_is_not_made_here(tmp_path, variable):
     config = Config()
     environment = replace(load_environment(config, {}), var=tmp_path)
-    found = first_server.look(config, environment, tmp_path / "ca", {variable: "{}"})
-    assert found.managed
+    assert observe(Layout(config, environment), {variable: "{}"}).is_managed

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import socket
 import ssl
 import stat
@@ -41,7 +42,10 @@ def test_machine_joins_once_and_renews_its_certificate(zone):
     assert "not copied: 'site/key'" in output
     assert "This machine is server-1" in output
     assert joining.run("oned", "check")[0] == 0
-    for file in (*(zone.first.var / ".one").iterdir(), zone.first.var / ".ssh" / "id_ed25519"):
+    for file in (
+        *(zone.first.var / ".one").glob("*_[ak]*"),
+        zone.first.var / ".ssh" / "id_ed25519",
+    ):
         copy = joining.var / file.relative_to(zone.first.var)
         assert copy.read_text() == file.read_text()
         assert stat.S_IMODE(copy.stat().st_mode) == 0o600
@@ -52,7 +56,7 @@ def test_machine_joins_once_and_renews_its_certificate(zone):
     assert not (joining.etc / "ca").exists()
 
     again = joining.run("oned", "join", "--no-start", zone.place, given=f"{token}\n")
-    assert again[0] == 1, "its key is another one now"
+    assert again[0] == 0, "an interrupted join can be repeated"
     thief = zone.machine("thief")
     refused, output = thief.run("oned", "join", "--no-start", zone.place, given=f"{token}\n")
     assert (refused, "has expired or was used" in output) == (1, True)
@@ -184,6 +188,32 @@ def test_first_server_is_made_once(zone):
     assert not (zone.first.var / "one.db").exists()
 
 
+def test_a_follower_needs_no_recovery_key_while_its_zone_has_a_leader(zone, tmp_path):
+    """OpenNebula's way to add a server: copy ``.one``, and restore the leader's backup."""
+    backup = tmp_path / "zone.bck"
+    zone.first.succeeds("onedb", "seal", "--new-key", tmp_path / "key")
+    zone.first.succeeds("onedb", "backup", backup)
+    restore = ("onedb", "restore", "-f", backup)
+    added, late = zone.machine("server-1"), zone.machine("late")
+    for machine in (added, late):
+        (machine.etc / "oned.conf").write_text('FEDERATION = [ SERVER_ID = "AUTO" ]\n')
+    added.succeeds("oned", "setup")
+    assert "--recovery-key" in added.run(*restore)[1], "it knows nothing of that zone"
+    for machine in (added, late):
+        shutil.copytree(zone.first.var / ".one", machine.var / ".one", dirs_exist_ok=True)
+    assert "has a leader" in added.succeeds(*restore)
+    assert len(list(added.var.glob("one.db.replaced-*[0-9]"))) == 1
+    assert added.run("oned", "setup") == (0, "")
+    added.succeeds("oned", "join", zone.place, given=zone.invite("server-1"))
+
+    assert zone.first.run(*restore)[0] != 0, "its server runs"
+    zone.first.stop()
+    for machine in (zone.first, late):  # a disaster
+        code, output = machine.run(*restore)
+        assert (code != 0, "--recovery-key" in output) == (True, True), output
+        assert not list(machine.var.glob("one.db.replaced-*"))
+
+
 def test_a_first_server_with_https_gets_a_certificate_for_the_floating_ip(tmp_path):
     machine = Machine(tmp_path / "server-0")
     machine.environment["ONED_SERVER_ENDPOINT"] = "https://127.0.0.1:2633/RPC2"
@@ -198,7 +228,7 @@ def test_a_first_server_with_https_gets_a_certificate_for_the_floating_ip(tmp_pa
     tls.load_api(files / "tls.crt", files / "tls.key", files / "ca.crt")
     authority = pki.load_authority(machine.etc / "ca")
     hosts = pki.named_hosts(authority, (files / "tls.crt").read_text())
-    assert set(hosts) == {"127.0.0.1", "127.0.0.2"}
+    assert set(hosts) >= {"127.0.0.1", "127.0.0.2", "localhost"}
     assert machine.run("oned", "setup") == (0, "")
 
 
@@ -214,7 +244,8 @@ def test_server_that_was_alone_becomes_the_first_of_a_zone(tmp_path):
     conf.write_text(settings)
     try:
         code, output = machine.run("oned", "setup")
-        assert (code, output.startswith("Created oneadmin's credentials")) == (0, True)
+        assert (code, "create oneadmin's password" in output) == (0, True)
+        solo_authority = (machine.etc / "tls/ca.crt").read_bytes()
         machine.serve("serve")
         wait_until_ready(admin)
         server = ("--name", "server-0", "--rpc", url, "--endpoint", url)
@@ -224,7 +255,8 @@ def test_server_that_was_alone_becomes_the_first_of_a_zone(tmp_path):
 
         conf.write_text(settings.replace("-1", "0"))
         code, output = machine.run("oned", "setup")
-        assert (code, output.startswith("Created certificate")) == (0, True), output
+        assert (code, "issue this server's certificate" in output) == (0, True), output
+        assert (machine.etc / "peers/ca.crt").read_bytes() == solo_authority
         machine.serve("serve")
         wait_until_ready(admin)
         assert " leader " in machine.run("onezone", "show", "0", "--endpoint", url)[1]

@@ -53,7 +53,7 @@ def test_an_unusable_floating_ip_is_refused(text, interface, cause):
 
 
 @pytest.mark.parametrize("text", [default_text(), "", "PORT = 2633\r\n# no line end"])
-def test_a_first_server_gets_the_profile_once(text):
+def test_a_first_server_gets_its_settings_once(text):
     written = settings.for_first_server(text, PATH, FLOATING, ["a.example"], needs_ipv6=True)
     config = parse_config(written, path=PATH)
     assert config.slips == ()

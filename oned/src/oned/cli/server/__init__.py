@@ -4,7 +4,7 @@ Begin with ``main``.
 
 main          the commands of ``oned``
 bootstrapping ``bootstrap``; ``joining`` and ``inviting`` are alike
-protecting    the steps of the production profile that these share
+steps         executes the plan of these, of ``setup`` and of ``onedb restore``
 units         the package's systemd units
 enrolment     ``setup``, ``pki serve`` and ``pki renew``
 rotating      ``pki rotate``

@@ -1,56 +1,54 @@
-"""``oned bootstrap``: makes this machine the first server of a zone with the production profile.
-
-A marker beside oned.conf tells a repeated run from one on a machine with somebody else's zone.
-"""
+"""``oned bootstrap``: makes this machine the first server of a new zone."""
 
 import fcntl
 import os
-import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from oned.agent.trust import client_context
 from oned.base import textfiles
 from oned.base.constants import CA_PORT, RPC_PORT
 from oned.base.errors import JoinError
 from oned.cli.client import Client, ClientError
 from oned.cli.polling import attempts
-from oned.cli.server import inviting, protecting, units
-from oned.cli.settings import settings as load_settings
+from oned.cli.server import inviting, steps, units
 from oned.cli.terminal import echo
 from oned.config import DEFAULT_PATH, default_text, kinds, load_environment, parse_config
 from oned.leader_hooks.addresses import Floating
 from oned.manual import cite
 from oned.net import pki
+from oned.net.api_certificates import member_context
 from oned.net.endpoint import located
-from oned.net.pki.files import API_CERTIFICATE, PUBLIC, load_certificate, write
+from oned.net.pki.files import load_certificate, write
 from oned.server import identity
-from oned.server.enrolment import first_server, joining
+from oned.server.enrolment import joining, plan
 from oned.server.enrolment.invitations import VALID_SECONDS
+from oned.server.enrolment.machine import observe
 from oned.server.enrolment.open_invitations import OpenInvitations
-from oned.server.enrolment.zone import api_hosts
+from oned.server.enrolment.plan import Step
 from oned.server.installation import checks, network, settings
 from oned.server.installation.choices import Choices
+from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout
-from oned.storage import durability_note
-from oned.storage.sealed import keys
+from oned.storage.sealed.keys import Keyring, RecoveryKey
 
-MARKER = ".bootstrap"
-_BEGUN = b"begun\n"
-_DONE = b"done\n"
-_START_OVER = f"To start over, see {cite('uninstall#on-bare-metal')}"
 _ANSWER_SECONDS = 15.0
 _POLL_SECONDS = 0.1
 
 
 def bootstrap(
-    floating_ip: str, config_path: Path, choices: Choices, names: Sequence[str], servers: int
+    floating_ip: str,
+    config_path: Path,
+    choices: Choices,
+    *,
+    names: Sequence[str],
+    servers: int,
+    key_file: Path | None,
 ) -> None:
     """Check this machine, create and start the zone, and print what its administrator needs.
 
@@ -62,6 +60,7 @@ def bootstrap(
         choices: the options for this server.
         names: the zone's DNS names.
         servers: how many the zone is to have.
+        key_file: has the recovery key, or gets a new one. Without it, a new one is printed.
     """
     path = config_path.absolute()
     try:
@@ -69,27 +68,36 @@ def bootstrap(
     except ValueError as error:
         raise JoinError(f"--dns-name must be {error}") from None
     joining.require_writable(path, "bootstrap")
-    is_packaged = units.adopt(path)
-    marker = path.with_name(MARKER)
+    has_unit = units.adopt(path)
     with _alone(path):
-        stage = marker.read_bytes() if marker.exists() else b""
-        present = _present_settings(path)
-        database = present.environment.var / "one.db"
-        if stage and identity.read(database):
-            machine = Layout(*load_settings(path))
-            _require_same(machine, floating_ip, choices, names)
+        text = _text(path)
+        config = parse_config(text, path=path, environ=os.environ)
+        layout = Layout(config, load_environment(config))
+        machine = observe(layout, os.environ, has_unit=has_unit)
+        chosen = plan.bootstrap(machine, delivers_key=bool(key_file) or _is_output_kept())
+        if key_file:
+            _require_usable(key_file, Keyring.of(path))
+        if Step.SETTINGS in chosen:
+            text, layout = _prepare(floating_ip, layout, choices, names)
         else:
-            if stage != _BEGUN:
-                _require_empty(present)
-            machine = _create(floating_ip, present, choices, names)
-        if stage != _DONE:
-            _certify_api(machine)
-            protecting.seal(machine)
-            _start(machine, is_packaged=is_packaged)
-            write(marker, _DONE, PUBLIC)
-        elif is_packaged:
-            units.systemctl("start", units.UNIT)
-        _summarize(machine, servers, is_packaged=is_packaged)
+            environment = replace(layout.environment, server_name=machine.name)
+            _require_same(Layout(config, environment), floating_ip, choices, names)
+
+        def write_settings() -> None:
+            layout.environment.var.mkdir(parents=True, exist_ok=True)
+            write(path, text.encode(), joining.SETTINGS_MODE)
+
+        own: steps.Actions = {
+            Step.SETTINGS: write_settings,
+            Step.DATABASE: lambda: steps.create_database(layout),
+            Step.START: lambda: _start(steps.load(path)),
+            Step.RECOVERY_KEY: lambda: _seal(steps.load(path), key_file),
+        }
+        steps.execute(chosen, path, own)
+        if Step.RECOVERY_KEY not in chosen:
+            state = "made earlier. If you lack it" if machine.has_sealing_key else "none. For one"
+            echo(f"\nRecovery key:  {state}, run 'onedb seal --force --new-key FILE'.")
+        _summarize(steps.load(path), servers, has_unit=has_unit)
 
 
 @contextmanager
@@ -110,36 +118,23 @@ def _text(path: Path) -> str:
     return default_text().replace(f'"{DEFAULT_PATH.parent}/', f'"{path.parent}/')
 
 
-def _present_settings(path: Path) -> Layout:
-    """Return the machine's settings before any change: the defaults, if it has no oned.conf."""
-    config = parse_config(_text(path), path=path, environ=os.environ)
-    return Layout(config, load_environment(config))
+def _is_output_kept() -> bool:
+    """Return False if what this command prints is thrown away, as a recovery key must not be."""
+    with suppress(OSError):
+        return not os.path.samestat(os.fstat(sys.stdout.fileno()), Path(os.devnull).stat())
+    return True
 
 
-def _require_empty(machine: Layout) -> None:
-    """Raise ``JoinError`` if the machine has, or had, a zone: a new one would hide it."""
-    database = machine.environment.var / "one.db"
-    if database.exists():
+def _require_usable(key_file: Path, keyring: Keyring) -> None:
+    """Raise ``OnedError`` unless ``key_file`` has the zone's recovery key, or could get it."""
+    key = RecoveryKey.read(key_file) if key_file.exists() else None
+    if keyring.seals() and not (key and keyring.sealing_key() in key.sealing_keys()):
         raise JoinError(
-            f"This machine already has a database, {database}. Nothing was changed. 'onezone check"
-            f" --all' says what its zone lacks for production, if anything. {_START_OVER}"
+            f"This zone already has a recovery key, which is not in {key_file}. Nothing was"
+            " changed. 'onedb seal --force' replaces it"
         )
-    remains = [
-        durability_note.path_of(database),
-        machine.folders["ca"] / pki.AUTHORITY_KEY,
-        *sorted(machine.folders["peers"].glob("*.crt")),
-        machine.etc / keys.FOLDER / keys.SEALING_KEY,
-    ]
-    tls = machine.config.api_tls
-    certificate = tls.certificate if tls else machine.etc / "tls" / API_CERTIFICATE
-    if not joining.is_users_own(certificate):
-        remains.append(certificate)
-    if found := [str(path) for path in remains if path.exists()]:
-        raise JoinError(
-            f"This machine has files of a zone, but not its database: {', '.join(found)}. Nothing"
-            " was changed. Join that zone again, or restore its backup."
-            f" {_START_OVER}"
-        )
+    if key is None and not os.access(key_file.absolute().parent, os.W_OK):
+        raise JoinError(f"{key_file} cannot be written. Nothing was changed")
 
 
 def _require_same(
@@ -157,7 +152,7 @@ def _require_same(
         "--interface": ([choices.interface], [each.interface for each in floating]),
         "--name": ([choices.name], [name]),
         "--address": ([choices.address and choices.host(machine.environment)], hosts),
-        "--dns-name": (names, config.api_tls.names if config.api_tls else ()),
+        "--dns-name": (names, config.api_tls.names),
     }
     for option, (asked, present) in has.items():
         if differing := [value for value in asked if value and value not in present]:
@@ -168,8 +163,10 @@ def _require_same(
             )
 
 
-def _create(floating_ip: str, present: Layout, choices: Choices, names: Sequence[str]) -> Layout:
-    """Check the machine, and then write oned.conf, the login, the CA and the database."""
+def _prepare(
+    floating_ip: str, present: Layout, choices: Choices, names: Sequence[str]
+) -> tuple[str, Layout]:
+    """Check the machine, and return the new zone's oned.conf and settings. Nothing is written."""
     path = present.config.path
     interfaces = network.observe_interfaces()
     floating = network.place_floating(floating_ip, choices.interface, interfaces)
@@ -187,14 +184,7 @@ def _create(floating_ip: str, present: Layout, choices: Choices, names: Sequence
     )
     machine = Layout(config, environment)
     _check(machine, floating, host, choices)
-    authority = machine.folders["ca"]
-    environment.var.mkdir(parents=True, exist_ok=True)
-    write(path.with_name(MARKER), _BEGUN, PUBLIC)
-    write(path, text.encode(), joining.SETTINGS_MODE)
-    joining.retire_certificates(config.peer.directory, keep=environment.server_name)
-    steps = first_server.decide(first_server.look(config, environment, authority, os.environ))
-    first_server.make(steps, config, environment, authority, os.environ)
-    return machine
+    return text, machine
 
 
 def _own_host(
@@ -231,64 +221,25 @@ def _check(machine: Layout, floating: Floating, host: str, choices: Choices) -> 
         echo(f"Warning: {warning}", err=True)
 
 
-def _certify_api(machine: Layout) -> None:
-    """Issue the API's certificate for all names and addresses, unless there is one."""
-    tls = machine.config.api_tls
-    own = identity.members(machine.environment).named(machine.environment.server_name)
-    if tls is None or own is None or tls.certificate.exists():
-        return
-    host = urlsplit(own.endpoint).hostname or own.name
-    hosts = network.own_hosts(own.name, host, network.observe_interfaces())
-    hosts = api_hosts(machine.config, machine.environment.var / "one.db", hosts)
-    authority = pki.load_authority(machine.folders["ca"])
-    key = pki.create_key()
-    certificate = pki.sign_api(authority, hosts=hosts, key=key.public_key())
-    joining.install_api_certificate(tls, key, certificate, authority.trusted_pem)
+def _seal(machine: Layout, key_file: Path | None) -> None:
+    """Hand the recovery key over, and only then seal the backups for it."""
+    key = RecoveryKey.read(key_file) if key_file and key_file.exists() else RecoveryKey.generate()
+    if key_file and not key_file.exists():
+        key.save(key_file)
+    echo(f"\nRecovery key:  {key_file or key.identities[0]}")
+    advice = "Keep it off the servers" if key_file else "Save it now: it is shown only once"
+    echo(f"               {advice}. No backup can be opened without it.")
+    sys.stdout.flush()
+    deposits.turn_on(machine, key.sealing_keys()[0], machine.folders["ca"])
 
 
-def _start(machine: Layout, *, is_packaged: bool) -> None:
-    """Start the server, protect its credentials, and check it from a client's point of view.
-
-    Without the package's unit, the server runs only for the protection.
-    """
-    with ExitStack() as stack:
-        if is_packaged:
-            units.systemctl("enable", units.UNIT)
-            units.systemctl("restart", units.UNIT)
-        else:
-            stack.enter_context(_served(machine))
-        protecting.protect_credentials(machine)
-    if is_packaged:
-        protecting.back_up()
-        _require_answers(machine)
-
-
-@contextmanager
-def _served(machine: Layout) -> Iterator[None]:
-    """Run the server during the block, as the owner of its state directory."""
-    owner = machine.owner() if os.geteuid() == 0 else (None, None)
-    server = subprocess.Popen(  # noqa: S603 (ourselves)
-        [sys.executable, "-m", "oned", "serve", "-c", str(machine.config.path)],
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.DEVNULL,
-        user=owner[0],
-        group=owner[1],
-    )
-    try:
-        yield
-    finally:
-        server.terminate()
-        server.wait()
-
-
-def _require_answers(machine: Layout) -> None:
-    """Wait until a login through the floating IP works, and the CA's port is open."""
-    config = machine.config
-    assert config.api_tls is not None
+def _start(machine: Layout) -> None:
+    """Start the server, and wait until a login at the floating IP works and others can join."""
+    if not steps.start(machine.config, lambda status: status.get("serving")):
+        raise JoinError("The server does not serve. See its log, and repeat this command to go on")
     endpoint = identity.zone_endpoint(machine.environment.var / "one.db")
-    context = client_context(config.api_tls.authority)
-    client = Client(endpoint, protecting.login(machine), _ANSWER_SECONDS, context)
+    context = member_context(machine.folders["peers"] / pki.AUTHORITY_CERTIFICATE)
+    client = Client(endpoint, steps.login(machine), _ANSWER_SECONDS, context)
     client.wait_until_reachable(_ANSWER_SECONDS)
     try:
         client.call("one.system.version")
@@ -303,24 +254,18 @@ def _require_answers(machine: Layout) -> None:
     raise JoinError("No machine can join yet: see 'journalctl -u opennebula-ca'")
 
 
-def _summarize(machine: Layout, servers: int, *, is_packaged: bool) -> None:
-    """Print the console's address, the login, the key's file, and the commands for others."""
+def _summarize(machine: Layout, servers: int, *, has_unit: bool) -> None:
+    """Print the console's address, the login, and the commands for others."""
     config = machine.config
     environment = machine.environment
     url = urlsplit(identity.zone_endpoint(environment.var / "one.db"))
-    key = protecting.key_file(machine)
     authority = load_certificate(machine.folders["peers"] / pki.AUTHORITY_CERTIFICATE)
     place = url.hostname if url.port == RPC_PORT else url.netloc
-    echo(f"The zone is set up. This server is {environment.server_name}.\n")
     echo(f"Console:       {url.scheme}://{url.netloc}/console/")
     echo(f"Login:         oneadmin, with the password in {environment.auth_file}")
-    if key.exists():
-        echo(f"Recovery key:  {key}")
-        echo("               Move it off the servers. No backup can be opened without it.")
-    else:
-        echo("Recovery key:  already taken from this server")
+    echo(f"\nThe zone is set up. This server is {environment.server_name}.")
     echo(f"\nOn a client:\n  onezone connect {place} --fingerprint {pki.fingerprint(authority)}")
-    if not is_packaged:
+    if not has_unit:
         option = f"-c {config.path}"
         echo(
             f"\nThis machine lacks the package's units. Run 'oned serve {option}' and"

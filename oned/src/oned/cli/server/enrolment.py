@@ -1,4 +1,4 @@
-"""Implements ``oned join``, ``setup``, ``pki serve`` and ``pki renew``.
+"""Implements ``oned setup``, ``pki serve`` and ``pki renew``.
 
 These give a machine the certificates and settings of a zone's server. One server has the key of the
 zone's CA, in the directory ``authority``, and issues the certificates of the others.
@@ -17,19 +17,18 @@ from cryptography import x509
 from oned.base import private
 from oned.base.constants import CA_PORT
 from oned.base.errors import JoinError, OnedError
-from oned.cli.server import joining
-from oned.cli.settings import settings
+from oned.cli.server import steps
 from oned.cli.terminal import echo
 from oned.config import Config, Environment
 from oned.fitness.conditions import AUTHORITY_DAYS
 from oned.net.endpoint import located
 from oned.net.pki import AUTHORITY_KEY
 from oned.net.pki.validation import ROTATE_ADVICE
-from oned.server.enrolment import first_server, issuer, renewal, returning
+from oned.server.enrolment import issuer, plan, renewal
 from oned.server.enrolment.calls import Address
-from oned.server.enrolment.first_server import Step
+from oned.server.enrolment.machine import observe
+from oned.server.enrolment.plan import Step
 from oned.server.enrolment.zone import Zone
-from oned.server.installation.choices import Choices
 from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout
 from oned.telemetry import logs
@@ -54,46 +53,23 @@ def address(text: str) -> Address:
     return Address(host.strip("[]"), int(port))
 
 
-def join(
-    place: str, config_path: Path, *, force: bool, start: bool, choices: Choices | None = None
-) -> None:
-    """Join this machine to a zone through the CA's server at ``place``: see ``joining.join``."""
-    joining.join(address(place), config_path, choices or Choices(), force=force, start=start)
+def setup(path: Path) -> None:
+    """Give the server whose oned.conf is at ``path`` what it lacks for a start: see ``plan``.
 
-
-def setup(config: Config, environment: Environment, authority: Path) -> None:
-    """Create a first server's missing credentials, certificates and database.
-
-    On any server, this also corrects the owner of the credentials. It then tries to renew outdated
-    certificates and to update the files for sealed (encrypted) backups, and only warns if either
-    fails.
+    This also corrects the owner of the credentials.
     """
-    private.give_back_credentials(environment.var)
-    if not environment.is_located:
-        environment = located(environment, config)
-        if "ONED_ZONE_ENDPOINT" not in os.environ:
-            environment = replace(environment, zone_endpoint=environment.server_endpoint)
-    steps = first_server.decide(first_server.look(config, environment, authority, os.environ))
-    first_server.make(steps, config, environment, authority, os.environ)
-    descriptions = {
-        Step.CREDENTIALS: f"oneadmin's credentials: {environment.auth_file}",
-        Step.CERTIFICATE: f"certificate, issued by the CA in {authority}",
-        Step.NAME: "certificate for this server's name in the zone",
-        Step.DATABASE: f"database of a new zone, with this server: {environment.server_name}",
-    }
-    for step in steps:
-        echo(f"Created {descriptions[step]}")
-    if Step.NAME in steps:
-        config, environment = settings(config.path)
-    tls = config.api_tls
-    if tls and not tls.certificate.exists() and (authority / AUTHORITY_KEY).exists():
-        renew(config, environment, authority, None)
-    try:
-        for path in returning.catch_up(config, environment, authority):
-            echo(f"Renewed: {path}")
-    except OnedError as error:  # The server itself decides whether it can start.
-        echo(f"Warning: the certificates were not renewed: {error}", err=True)
-    _update_sealing(Layout(config, environment), authority)
+    layout = steps.load(path)
+    private.give_back_credentials(layout.environment.var)
+
+    def create_database() -> None:
+        environment = layout.environment
+        if not environment.is_located:
+            environment = located(environment, layout.config)
+            if "ONED_ZONE_ENDPOINT" not in os.environ:
+                environment = replace(environment, zone_endpoint=environment.server_endpoint)
+        steps.create_database(replace(layout, environment=environment))
+
+    steps.execute(plan.setup(observe(layout, os.environ)), path, {Step.DATABASE: create_database})
 
 
 def _update_sealing(machine: Layout, authority: Path, source: renewal.Source | None = None) -> None:
@@ -127,7 +103,7 @@ def renew(
     ``place`` is the address of the CA's server, or None to find it. ``vouched`` is the fingerprint
     of a new CA to trust. A warning is printed if the CA expires soon.
     """
-    if config.federation.solo:
+    if config.federation.solo and not (authority / AUTHORITY_KEY).exists():
         echo("This server is in no zone (SERVER_ID = -1): it has no certificates to renew")
         _update_sealing(Layout(config, environment), authority)
         return

@@ -30,6 +30,7 @@ lazy from oned.cli.server import (
     draining,
     enrolment,
     inviting,
+    joining,
     leading,
     local_commands,
     local_demo,
@@ -205,11 +206,11 @@ def release(config_path: Path) -> None:
 def setup(config_path: Path) -> None:
     """Make this machine the first server of a new zone, unless it has one or has joined one.
 
-    Credentials, the zone's CA, a certificate and the database are made where they are missing.
-    On any server, certificates that have expired or missed a rotation of the CA are renewed.
-    The unit opennebula runs this before each start.
+    Credentials, the database, the zone's CA and a certificate are made where they are missing.
+    Any server gets a certificate for HTTPS, and renews those that have expired or missed a rotation
+    of the CA. The unit opennebula runs this before each start.
     """
-    enrolment.setup(*settings(config_path), _default_ca())
+    enrolment.setup(config_path)
 
 
 _CHECKS = ("ports", "interface", "address", "clock", "disk", "release")
@@ -256,6 +257,12 @@ def _machine_options(command: Callable[..., None]) -> Callable[..., None]:
     metavar="NAME",
     help="A DNS name of the floating IP, for the certificates; may be repeated",
 )
+@click.option(
+    "--recovery-key",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="Use the recovery key in this file, or create it there, instead of printing a new one",
+)
 @_machine_options
 def bootstrap(
     *,
@@ -263,21 +270,24 @@ def bootstrap(
     config_path: Path,
     servers: int,
     dns_names: tuple[str, ...],
+    recovery_key: Path | None,
     name: str | None,
     own_address: str | None,
     interface: str | None,
     ignored: tuple[str, ...],
 ) -> None:
-    """Make this machine the first server of a new zone that is ready for production.
+    """Make this machine the first server of a new zone.
 
-    FLOATING_IP is an unused address in the servers' network, which the leader will hold. The zone
-    gets HTTPS, protected credentials, sealed nightly backups and a retention.
+    FLOATING_IP is an unused address in the servers' network, which the leader will hold.
 
     The command first checks the machine, and changes nothing if a check fails. It ends with the
-    command for the other machines. It is safe to repeat.
+    zone's recovery key, which it shows only once, and the command for the other machines. It is
+    safe to repeat.
     """
     choices = Choices(name, own_address, interface, ignored)
-    bootstrapping.bootstrap(floating_ip, config_path, choices, dns_names, servers)
+    bootstrapping.bootstrap(
+        floating_ip, config_path, choices, names=dns_names, servers=servers, key_file=recovery_key
+    )
 
 
 @oned.command()
@@ -307,7 +317,7 @@ def join(
     With a token of "onezone server-add", the server's name and address are those given there.
     """
     choices = Choices(name, own_address, interface, ignored)
-    enrolment.join(address, config_path, force=force, start=not no_start, choices=choices)
+    joining.join(enrolment.address(address), config_path, choices, force=force, start=not no_start)
 
 
 @oned.command()

@@ -31,12 +31,17 @@ def systemctl(verb: str, unit: str) -> bool:
     return True
 
 
+def is_installed() -> bool:
+    """Return True if systemd runs, and has the server's unit."""
+    return _program_for(UNIT) is not None
+
+
 def adopt(config_path: Path) -> bool:
     """Return True if the package's unit runs the server whose oned.conf is at ``config_path``.
 
     In that case ONE_AUTH is set as the unit has it, since the caller's may name another login.
     """
-    if config_path.absolute() != Path(CONFIG_PATH) or _program_for(UNIT) is None:
+    if config_path.absolute() != Path(CONFIG_PATH) or not is_installed():
         return False
     file = config_path.with_name(environment_file.NAME)
     variables = environment_file.parse(textfiles.read_text(file))[0] if file.exists() else {}

@@ -91,8 +91,8 @@ def create_authority(directory: Path, zone_uuid: str | None = None) -> Authority
             )
     certificate, key = generate(zone_uuid)
     authority = Authority(zone_uuid, certificate, key, (certificate,))
-    write(directory / AUTHORITY_KEY, key_pem(key), PRIVATE)
     write(directory / AUTHORITY_CERTIFICATE, authority.certificate_pem, PUBLIC)
+    write(directory / AUTHORITY_KEY, key_pem(key), PRIVATE)  # Its presence says that a CA is here.
     return authority
 
 

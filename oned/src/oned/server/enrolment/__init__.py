@@ -2,7 +2,7 @@
 
 The CA's key is on one server. A small separate process serves it there, so that neither the daemon
 nor any other machine has to read it. That service is the CA's port, or issuer. Begin with
-``joining`` for the client's side, and ``issuer`` for the CA's.
+``plan`` for a machine's side, and ``issuer`` for the CA's.
 
 - ``tokens``: the join token, with a secret and the CA's fingerprint
 - ``invitations``: pending joins of named servers, stored beside the CA's key
@@ -16,5 +16,6 @@ nor any other machine has to read it. That service is the CA's port, or issuer. 
 - ``hook_scripts``: reads and installs the copy of ``remotes/hooks``
 - ``renewal``: renews certificates before they expire, or after a CA rotation
 - ``returning``: does so at the start of a server that has missed its renewal
-- ``first_server``: sets up the first server of a zone
+- ``machine``: observes what a machine has of a server
+- ``plan``: pure: decides from that what ``setup``, ``bootstrap``, ``join`` and ``restore`` do
 """

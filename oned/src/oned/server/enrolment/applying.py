@@ -1,9 +1,10 @@
 """Joins a machine with an open invitation: it checks itself, and chooses its name and address."""
 
+import os
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -12,12 +13,11 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned import __version__
-from oned.base.errors import JoinError, PeerError
+from oned.base.errors import PeerError
 from oned.config import Config, load_environment, parse_config
 from oned.net import pki
 from oned.net.endpoint import is_own
 from oned.net.pki.files import load_key
-from oned.server import identity
 from oned.server.enrolment import calls, joining, messages
 from oned.server.enrolment.calls import Address
 from oned.server.enrolment.open_invitations import Applicant
@@ -60,17 +60,19 @@ class Application:
 
 
 def apply(
-    address: Address, token: Token, path: Path, environ: Mapping[str, str], choices: Choices
+    address: Address,
+    token: Token,
+    authority: x509.Certificate,
+    path: Path,
+    choices: Choices,
 ) -> Application | None:
     """Ask the CA whether the token admits this machine. Return None if it names its server.
 
     Raises:
         OnedError: the CA is unreachable or refuses, or this machine lacks a floating IP's network.
     """
-    authority = calls.find_authority(address, token.authority)
-    environment = load_environment(Config(), environ)
-    peers = parse_config("", path=path, environ=environ).peer.directory
-    former, key = _former_identity(peers, path, pki.zone_of(authority))
+    environment = load_environment(Config())
+    former, key = former_identity(path, pki.zone_of(authority))
     name = choices.name or former or environment.server_name
     host = choices.host(environment) or network.source_address(address.host)
     applicant = Applicant(name, host, pki.key_fingerprint(key.public_key()) if key else "")
@@ -81,17 +83,15 @@ def apply(
     if offer is None:
         return None
     offer = msgspec.structs.replace(offer, settings=_adapted(offer, path, host, choices))
-    config = parse_config(offer.settings, path=path, environ=environ)
+    config = parse_config(offer.settings, path=path, environ=os.environ)
     return Application(address, token, authority, applicant, key, offer, config, asked)
 
 
-def _former_identity(
-    peers: Path, path: Path, zone_uuid: str
-) -> tuple[str, ec.EllipticCurvePrivateKey | None]:
+def former_identity(path: Path, zone_uuid: str) -> tuple[str, ec.EllipticCurvePrivateKey | None]:
     """Return the name and key that this machine has from an earlier attempt to join this zone."""
     name = ""
     key_path = path.with_name(joining.PENDING_KEY)
-    for certificate in sorted(peers.glob("*.crt")):
+    for certificate in sorted(parse_config("", path=path).peer.directory.glob("*.crt")):
         with suppress(PeerError):
             holder = pki.identity(certificate)
             if holder.name and holder.zone_uuid == zone_uuid:
@@ -119,33 +119,7 @@ def _adapted(offer: messages.Offer, path: Path, host: str, choices: Choices) -> 
     )
 
 
-def require_no_other_server(application: Application, database: Path, *, force: bool) -> bool:
-    """Return whether ``database`` must be given up, which needs ``force``.
-
-    It must if it is of another zone, of another history of this one, or of another server.
-    """
-    if joining.require_no_other_zone(database, application.authority, force=force):
-        return True
-    if identity.read(database) is None:
-        return False
-    name = joining.own_name(database)
-    if identity.history(database) != application.offer.history:
-        cause = "a restored copy of this zone, or the zone as it was before a restore"
-    elif name not in {"", application.applicant.name}:
-        cause = f"the zone's server {name}"
-    else:
-        return False
-    if not force:
-        raise JoinError(
-            f"this machine has the database of {cause}, in {database}. To give it up, repeat the"
-            " command with --force: the database is kept under another name"
-        )
-    return True
-
-
-def check(
-    application: Application, environ: Mapping[str, str], ignored: Collection[str], *, runs: bool
-) -> list[str]:
+def check(application: Application, ignored: Collection[str], *, runs: bool) -> list[str]:
     """Check that the server could work on this machine, and return warnings.
 
     ``runs`` says that this machine's own server is running, and so holds the ports.
@@ -155,7 +129,7 @@ def check(
     """
     config = application.config
     ports = checks.ports_of(config, has_authority=False)
-    var = load_environment(config, environ).var
+    var = load_environment(config).var
     begun, ended = application.asked
     theirs = urlsplit(application.offer.endpoint)
 
@@ -176,20 +150,15 @@ def check(
     return [*checks.require(faults(), ignored), *checks.doubts(config, ports)]
 
 
-def install(
-    application: Application, environ: Mapping[str, str], *, gives_up: bool
-) -> joining.Server:
-    """Take a seat of the invitation, and write the server's files. The zone does not list it yet.
-
-    With ``gives_up``, the machine's database and CA are renamed and kept.
+def admit(application: Application, api_key: ec.EllipticCurvePrivateKey) -> messages.Joined:
+    """Take a seat of the invitation, and return the server's files. The zone does not list it yet.
 
     Raises:
-        OnedError: the CA refuses, or a file cannot be written. The join can be repeated.
+        OnedError: the CA refuses. The join can be repeated.
     """
     path = application.config.path
     name = application.applicant.name
     host = application.applicant.host
-    api_key = pki.create_key()
     question = messages.AdmitRequest(
         secret=application.token.secret.hex(),
         name=name,
@@ -200,9 +169,4 @@ def install(
     )
     context = joining.trusting(application.authority)
     joined = calls.call(application.address, context, messages.ADMIT, question, messages.Joined)
-    joined = msgspec.structs.replace(joined, settings=application.offer.settings)
-    server = joining.settle(joined, application.authority, path, environ, gives_up=gives_up)
-    if (tls := server.config.api_tls) and not joining.is_users_own(tls.certificate):
-        certificate = joined.api_certificate.encode()
-        joining.install_api_certificate(tls, api_key, certificate, joined.authorities.encode())
-    return replace(server, environment=replace(server.environment, server_name=name))
+    return msgspec.structs.replace(joined, settings=application.offer.settings)

@@ -101,6 +101,9 @@ class Zone:
             return None
         key: ec.EllipticCurvePublicKey = pki.requested_key(question.request)
         if question.api:
+            if name == self.environment.server_name:
+                own = network.own_hosts(name, hosts[0], network.observe_interfaces())
+                hosts = tuple(dict.fromkeys((*hosts, *own)))
             named = pki.named_hosts(self._with_retired(authority), question.replaces)
             replaced = x509.load_pem_x509_certificate(question.replaces.encode()) if named else None
             if replaced and replaced.public_key() == key:  # Its owner asks for new addresses.
@@ -163,11 +166,10 @@ class Zone:
     def _hosts_of(self, name: str) -> tuple[str, ...] | None:
         """Return the hosts in a member's endpoints, or None if it is not a member.
 
-        For a solo server, return the names and addresses of its machine.
+        For a solo server, return the host of its endpoint.
         """
         if self.config.federation.solo:
-            host = urlsplit(self.environment.server_endpoint).hostname or name
-            return network.own_hosts(name, host, network.observe_interfaces())
+            return (urlsplit(self.environment.server_endpoint).hostname or name,)
         member = identity.members(self.environment).named(name)
         if member is None:
             return None

@@ -24,8 +24,7 @@ from oned.net.endpoint import is_own
 from oned.raft.types import Configuration, Member
 from oned.server import forced_bootstrap, identity
 from oned.server.enrolment import lost_authority, renewal
-from oned.server.enrolment.zone import Zone
-from oned.server.sealing import credentials, deposits, installing
+from oned.server.sealing import credentials, installing
 from oned.server.sealing.layout import VARIABLES, Layout
 from oned.server.sealing.replacements import Replacements, content_of
 from oned.storage.inspection import frozen
@@ -166,31 +165,33 @@ class FirstServer:
             kept=self._kept,
         )
 
-    def finish(self, database: Path, zone_id: int, keyring: Keyring) -> list[str]:
-        """Complete the setup once the database is in place, and return the notes for the user.
+    def take_authority(self, keyring: Keyring) -> None:
+        """If the zone's CA is not here, restore it from this server's sealed copy. Add a note."""
+        machine = self.machine()
+        folder = machine.folders["ca"]
+        if machine.config.federation.solo or os.path.lexists(folder / pki.AUTHORITY_KEY):
+            return
+        try:
+            lost_authority.recover(machine, keyring.recovery_key("its copy"))
+        except KeyMissing:
+            note = (
+                f"Warning: the zone's CA is not in {folder}, and new machines need it to join. With"
+                " the recovery key, 'oned invite --recovery-key FILE' restores it."
+            )
+        except OnedError as error:
+            note = f"Warning: the zone's CA is not in {folder}, and cannot be restored: {error}."
+        else:
+            note = f"This server now has the zone's CA, in {folder}."
+        self._notes.append(note)
 
-        With the recovery key, a server without the zone's CA takes it from its sealed copy. On a
-        new machine or after a sealed backup, this renews certificates if the CA is here, and
-        refreshes the files for sealing. A failure only adds a note. It also corrects the owner of
-        the database's files.
-        """
+    def notes(self, database: Path) -> list[str]:
+        """Return what the user must know about the restored server, whose database is in place."""
         machine = self.machine()
         notes = self._notes
         config = machine.config
-        environment = machine.environment
-        authority = machine.folders["ca"]
-        if not (config.federation.solo or self._kept.members):
-            notes += _take_authority(machine, keyring)
-        if self._is_new or self.author:
-            try:
-                if not config.federation.solo and os.access(authority / "ca.key", os.R_OK):
-                    source = renewal.Here(Zone(config, environment, authority))
-                    renewal.renew(config, environment, source)
-                deposits.refresh(machine, authority)
-                if hosts := renewal.unnamed_hosts(config, environment):
-                    notes.append(f"The HTTPS certificate does not name {', '.join(hosts)}.")
-            except OnedError as error:
-                notes.append(f"Warning: {error}. Run 'oned pki renew'.")
+        zone_id = identity.zone_id(database)
+        if hosts := renewal.unnamed_hosts(config, machine.environment):
+            notes.append(f"The HTTPS certificate does not name {', '.join(hosts)}.")
         if self._is_dead(endpoint := identity.zone_endpoint(database), database, config):
             notes.append(
                 f"Warning: the zone's ENDPOINT, {endpoint}, is not this server's. Unless it leads"
@@ -234,24 +235,6 @@ def next_step(database: Path) -> str:
             return f"{advice}."
     caveat = f"If its original is alive, the zone stays inactive ('onezone show {zone_id}').\n"
     return f"{caveat if phase is Phase.ASKING else ''}Next, run 'onezone reclaim'."
-
-
-def _take_authority(machine: Layout, keyring: Keyring) -> Iterator[str]:
-    """If the zone's CA is not here, restore it from this server's sealed copy; yield a note."""
-    folder = machine.folders["ca"]
-    if os.path.lexists(folder / pki.AUTHORITY_KEY):
-        return
-    try:
-        lost_authority.recover(machine, keyring.recovery_key("its copy"))
-    except KeyMissing:
-        yield (
-            f"Warning: the zone's CA is not in {folder}, and new machines need it to join. With the"
-            " recovery key, 'oned invite --recovery-key FILE' restores it."
-        )
-    except OnedError as error:
-        yield f"Warning: the zone's CA is not in {folder}, and cannot be restored: {error}."
-    else:
-        yield f"This server now has the zone's CA, in {folder}."
 
 
 def _misplaced_credentials(machine: Layout, changes: Replacements) -> Iterator[str]:

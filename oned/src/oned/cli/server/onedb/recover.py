@@ -11,13 +11,14 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import mkdtemp
+from typing import Any
 
 import click
 
 from oned.base import private
 from oned.base.errors import DatabaseDamaged, OnedError, StorageError
 from oned.cli.confirmation import agrees
-from oned.cli.server import protecting
+from oned.cli.server import steps, units
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
 from oned.cli.server.onedb import sources
@@ -32,14 +33,17 @@ from oned.cli.server.onedb.group import (
     settings_if_any,
 )
 from oned.cli.server.onedb.sources import Candidate, Kind
-from oned.cli.server.units import UNIT, systemctl
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import Config, load_environment
 from oned.config.environment import DEFAULT_VAR
 from oned.model.activation import Phase
 from oned.server import identity, restoring, survivors
+from oned.server.enrolment import plan
+from oned.server.enrolment.machine import Database, Machine, observe
+from oned.server.enrolment.plan import Step
 from oned.server.restoring import Outcome, Rollback
+from oned.server.sealing.layout import Layout
 from oned.server.sealing.replacements import Replacements
 from oned.storage import backup
 from oned.storage.archive.targets import Target
@@ -66,6 +70,7 @@ class Options:
     inactive: bool = False
     standby: bool = False
     replace_files: bool = False
+    without_archive: bool = False
     dry_run: bool = False
 
     @property
@@ -86,17 +91,23 @@ class Options:
         return environment.var / "one.db"
 
 
+without_archive_option = click.option(
+    "--without-archive",
+    is_flag=True,
+    help="Go on although the archive in oned.conf cannot be read; its newer changes are lost",
+)
+
+
 @onedb.command("recover")
 @config_option
 @confirm_option
 @force_option("Go on although another server has a leader or a newer log, or a majority is left")
+@without_archive_option
 @recovery_key_option
-def recover(
-    config_path: Path, *, confirm: bool, force: bool, recovery_key: Path | None = None
-) -> None:
+def recover(config_path: Path, recovery_key: Path | None = None, **flags: Any) -> None:
     """Rebuild a zone that has lost its quorum for good: "onedb restore" without a location."""
     keyring = Keyring.of(config_path, recovery_key)
-    bring_back(Options(config_path, keyring, force=force, confirm=confirm))
+    bring_back(Options(config_path, keyring, **flags))
 
 
 def bring_back(options: Options) -> None:
@@ -105,33 +116,69 @@ def bring_back(options: Options) -> None:
     Raises:
         OnedError: the rebuild failed, and changed nothing; or the rebuilt zone does not work.
     """
-    with ends_in_order(), scratch_beside(options.place()) as directory, ExitStack() as service:
-        with Replacements() as changes:
-            rebuild = _Rebuild(options, Path(directory), changes)
-            chosen = rebuild.choose()
-            is_service = _stop(options, service)
-            outcome = rebuild.carry_out(chosen)
-        service.pop_all()
+    path = options.config_path
     place = options.place()
-    notes = rebuild.server.finish(place, outcome.zone_id, options.keyring)
-    for line in (*notes, *describe(outcome)):
-        echo(line)
-    echo(f"{place} restored up to entry {outcome.index}.")
-    config, environment = settings(options.config_path)
-    if not options.first_server:
+    is_packaged = not (options.first_server or options.database or os.geteuid())
+    has_unit = is_packaged and place.parent == DEFAULT_VAR and units.is_installed()
+    # Until the database is in place, a failure undoes the files, and then restarts the server.
+    with (
+        ends_in_order(),
+        scratch_beside(place) as directory,
+        ExitStack() as service,
+        ExitStack() as files,
+    ):
+        rebuild = _Rebuild(options, Path(directory), files.enter_context(Replacements()))
+        chosen = rebuild.choose()
+        outcomes = []
+
+        def stop() -> None:
+            if _is_in_use(place):
+                service.callback(units.systemctl, "start", units.UNIT)
+            units.systemctl("stop", units.UNIT)
+
+        def restore() -> None:
+            outcomes.append(rebuild.carry_out(chosen))
+            files.pop_all()
+            service.pop_all()
+
+        def start() -> None:
+            config = _require_startable(path)
+            if not steps.start(
+                config, lambda it: it.get("serving") and it.get("activation") != Phase.ASKING
+            ):
+                raise StorageError("This server has not become the leader. See its log")
+
+        own: steps.Actions = {
+            Step.STOP: stop,
+            Step.RESTORE: restore,
+            Step.RECOVER_AUTHORITY: lambda: rebuild.server.take_authority(options.keyring),
+            Step.START: start,
+        }
+        machine = replace(rebuild.machine(), has_unit=has_unit)
         try:
-            identity.check(config, environment)
-        except OnedError as error:
-            raise StorageError(f"The server cannot start: {error}") from None
-    if is_service:
-        systemctl("enable", UNIT)
-        systemctl("start", UNIT)
-        protecting.wait_until(
-            config,
-            "become the leader",
-            lambda status: status.get("serving") and status.get("activation") != Phase.ASKING,
-        )
-    echo(f"{'The server leads' if is_service else 'Start the server'}. {next_step(place)}")
+            steps.execute(
+                plan.restore(machine, is_rebuilt=not chosen, keeps_servers=options.keep_servers),
+                path,
+                own,
+            )
+        finally:
+            for outcome in outcomes:
+                for line in (*rebuild.server.notes(options.place()), *describe(outcome)):
+                    echo(line)
+                echo(f"{options.place()} restored up to entry {outcome.index}.")
+    if not (options.first_server or has_unit):
+        _require_startable(path)
+    echo(f"{'The server leads' if has_unit else 'Start the server'}. {next_step(options.place())}")
+
+
+def _require_startable(path: Path) -> Config:
+    """Return the settings at ``path``. Raise ``StorageError`` if the server cannot start."""
+    config, environment = settings(path)
+    try:
+        identity.check(config, environment)
+    except OnedError as error:
+        raise StorageError(f"The server cannot start: {error}") from None
+    return config
 
 
 def preview(options: Options) -> None:
@@ -149,21 +196,6 @@ def report_preview(outcome: Outcome, place: Path, *, needs_force: bool) -> None:
         echo(line)
     condition = "With --force, " if needs_force else ""
     echo(f"{condition}{place} would be restored up to entry {outcome.index}.")
-
-
-def _stop(options: Options, undo: ExitStack) -> bool:
-    """Stop the packaged service, and return True; return False if this command does not manage it.
-
-    If the server was running, ``undo`` starts it again.
-    """
-    place = options.place()
-    if options.first_server or options.database or os.geteuid() or place.parent != DEFAULT_VAR:
-        return False
-    was_running = _is_in_use(place)
-    is_service = systemctl("stop", UNIT)
-    if is_service and was_running:
-        undo.callback(systemctl, "start", UNIT)
-    return is_service
 
 
 def _is_in_use(database: Path) -> bool:
@@ -196,8 +228,15 @@ class _Rebuild:
             options.config_path, changes, inactive=options.inactive or options.standby
         )
 
+    def machine(self) -> Machine:
+        """Return the present state of the machine, which may have no oned.conf yet."""
+        config, environment = settings_if_any(self._options.config_path)
+        return observe(Layout(config, environment or load_environment(config)), os.environ)
+
     def choose(self) -> list[Candidate]:
         """List the sources, and return the one to take. With ``--force``, fallbacks may follow.
+
+        There is none if an interrupted restore has rebuilt the database already.
 
         Raises:
             ClickException: a rebuild would lose data, or is needless, and is not forced.
@@ -253,6 +292,16 @@ class _Rebuild:
         if not known or (not named and known[0].kind is Kind.ARCHIVE and known != ranked):
             raise StorageError("No source here shows which zone to restore: name a backup")
         chosen = named if named and options.is_exact else ranked[0]
+        if not (options.is_exact or options.target or options.without_archive):
+            sources.require_archive(found)
+        if (
+            not (options.dry_run or options.database)
+            and sources.was_rebuilt_from(chosen, named)
+            and self.machine().database is Database.UNUSED
+            and (named or options.confirm or agrees("Finish the restore?"))
+        ):
+            self._install()
+            return []
         if named and chosen.kind is Kind.DATABASE and chosen != named:
             raise click.ClickException(
                 f"{_UNCHANGED}{chosen} is the newest source. To rebuild the zone from it,"

@@ -1,5 +1,6 @@
 """Commands that create a database from a backup or an archive: ``restore`` and ``prepare``."""
 
+import asyncio
 import json
 import os
 from collections.abc import Iterator
@@ -13,6 +14,7 @@ import click
 import msgspec
 
 from oned.base import private
+from oned.base.errors import StorageError
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
@@ -33,13 +35,21 @@ from oned.cli.server.onedb.recover import Options, bring_back
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import Config, Environment
-from oned.server import copy_detection, forced_bootstrap, restoring
+from oned.server import (
+    copy_detection,
+    forced_bootstrap,
+    identity,
+    restoring,
+    service_files,
+    survivors,
+)
+from oned.server.enrolment import joining
 from oned.server.forced_bootstrap import Task
 from oned.server.restoring import Rollback
 from oned.storage import backup
 from oned.storage.archive import targets
 from oned.storage.sealed import envelope
-from oned.storage.sealed.keys import Keyring
+from oned.storage.sealed.keys import KeyMissing, Keyring
 from oned.storage.snapshot import Header
 
 REPORT = "restore-report.txt"
@@ -172,6 +182,7 @@ def _report(path: Path, warnings: list[str], outcome: restoring.Outcome) -> None
     is_flag=True,
     help="For a federation's master: wait for 'onezone federation resume --roll-back'",
 )
+@recover.without_archive_option
 @target_options
 @click.option(
     "--dry-run", is_flag=True, help="Choose the source, and restore it into a temporary file"
@@ -211,7 +222,8 @@ def restore_backup(
     still connected to a leader. Then, or with --inactive, it waits for "onezone activate".
 
     A plain backup or an archive needs --first-server or --keep-servers. Otherwise the result is a
-    copy, for a stopped server that is to join the zone, or with --sqlite to look at.
+    copy, for a stopped server that is to join the zone, or with --sqlite to look at. While the
+    zone has a leader, such a server needs no recovery key: it gets its data from there.
 
     A zone of a federation rewinds no other: it takes users and other shared objects from them
     again, including oneadmin's password. To give all zones those of the backup, restore the master
@@ -230,7 +242,7 @@ def restore_backup(
     is_sealed = bool(options.keyring.given) and not (database or options.target)
     rebuilds = options.first_server or options.keep_servers or location is None or is_sealed
     _check_usage(options, rebuilds=rebuilds, dry_run=dry_run)
-    if location:
+    if location and (rebuilds or not config_path.exists()):
         _require_key(location, options.keyring)
     if location is None or (rebuilds and not dry_run):
         bring_back(options)
@@ -240,7 +252,14 @@ def restore_backup(
         return
     place = options.place()
     with ends_in_order(), scratch_beside(place) as directory:
-        source, manifest = sources.fetch(location, options.target, Path(directory), options.keyring)
+        try:
+            source, manifest = sources.fetch(
+                location, options.target, Path(directory), options.keyring
+            )
+        except KeyMissing:
+            if dry_run or database or not _await_leader(place, force=options.force):
+                raise
+            return
         config, environment = settings_if_any(config_path)
         if dry_run:
             named = sources.of_fetched(location, source)
@@ -330,6 +349,34 @@ def _copy(
         with suppress(OSError):  # Its directory could not be created.
             private.give_back(place)
     return outcome
+
+
+def _await_leader(place: Path, *, force: bool) -> bool:
+    """Make room for the leader's data, in place of a backup that cannot be opened here.
+
+    A follower needs no backup. But in a disaster the key is needed, so this changes nothing and
+    returns False unless a server of this machine's zone has a leader.
+    """
+    endpoints = service_files.read_endpoints(place.parent)
+    with suppress(StorageError):
+        owner = identity.read(place)
+        members = owner.configuration.members if owner else ()
+        endpoints += [member.endpoint for member in members]
+    if not (led := asyncio.run(survivors.with_leader(endpoints))):
+        return False
+    if place.exists() and not force:
+        raise StorageError(f"the database {place} exists: -f puts it aside")
+    try:
+        if (kept := joining.retire_database(place)).exists():
+            echo(f"Kept: {kept}")
+    finally:
+        private.give_back(place)
+    echo(
+        f"The backup is sealed, and was not opened: the zone at {led} has a leader, which will send"
+        " this server its data.\nIf 'onezone show' there lists this server, start oned. Otherwise"
+        " add it with 'onezone server-add', and type here what that prints."
+    )
+    return True
 
 
 def _require_key(location: str, keyring: Keyring) -> None:

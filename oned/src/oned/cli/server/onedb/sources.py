@@ -92,6 +92,30 @@ def newest_first(candidates: Sequence[Candidate]) -> list[Candidate]:
     return [source for source, _ in sorted(related, key=recency, reverse=True)]
 
 
+def require_archive(candidates: Sequence[Candidate]) -> None:
+    """Raise ``StorageError`` if the archive cannot be read, since it may be the newest source.
+
+    An empty one counts too, as its file system may not be mounted.
+    """
+    for source in candidates:
+        if source.kind is Kind.ARCHIVE and source.fault:
+            raise StorageError(
+                f"Nothing was changed: {source} may have newer changes, but cannot be used:"
+                f" {source.fault}. Repair that, or if it is lost for good, add --without-archive"
+            )
+
+
+def was_rebuilt_from(database: Candidate, named: Candidate | None) -> bool:
+    """Return True if a rebuild has made ``database``, and from ``named`` or a later point of it."""
+    if database.kind is not Kind.DATABASE or not database.ancestors:
+        return False
+    return named is None or (
+        named.history is not None
+        and named.history.rebuild in database.ancestors[-2:]
+        and named.position <= database.position
+    )
+
+
 def fetch(
     location: str, target: Target | None, directory: Path, keyring: Keyring
 ) -> tuple[restoring.Source, Manifest | None]:
