@@ -8,6 +8,7 @@ from typing import NamedTuple
 from tests.hosts.installed import Computer
 
 FOLDER = Path(__file__).resolve().parents[2] / "docs" / "how-to"
+KEY = re.compile(r"AGE-SECRET-KEY-1\w+")
 JOIN = re.compile(r"echo \S+ \| oned join \S+")
 _PART = re.compile(
     r"^#+ (?P<heading>[^\n]*)$"

@@ -10,7 +10,7 @@ import pytest
 from lab.zonelab import trouble
 from tests.hosts.installed import Computer, InstalledLab, at_once
 from tests.hosts.lab import wait_until
-from tests.hosts.pages import JOIN, problems, states
+from tests.hosts.pages import JOIN, KEY, problems, states
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
@@ -88,10 +88,13 @@ def test_bootstrap_makes_a_zone_once(machines):
     print(said)
     assert f"https://{FLOATING}:2633/console/" in said
     assert first.shell("cat /root/auth") == "alice:a-secret\n"
-    assert first.shell("stat -c '%U %a' /etc/one/recovery.key") == "root 600\n"
+    (key,) = KEY.findall(said)
+    first.shell(f"! grep -rqs {key} /etc/one /var/lib/one /var/log/one")
+    first.shell(f"echo {key} > /root/recovery.key")
     assert f"https://{FLOATING}:2633/RPC2" in first.shell("onezone show 0")
     before = first.shell(f"{SETTINGS}; systemctl show -P InvocationID opennebula")
-    assert first.shell(command) == said
+    again = first.shell(command)
+    assert (KEY.findall(again), JOIN.findall(again)) == ([], JOIN.findall(said))
     assert first.shell(f"{SETTINGS}; systemctl show -P InvocationID opennebula") == before
     other = first.shell("oned bootstrap 192.168.150.101 2>&1 || true")
     assert "created without the floating IP 192.168.150.101" in other
@@ -140,7 +143,7 @@ def test_machines_join_at_once_until_the_token_is_used_up(installed_lab, machine
     assert "used up" in refusal(spare, f"{command} --force")
     assert "already the server server-1" in second.shell(command)
     assert "oned join" not in first.shell(f"oned bootstrap {FLOATING}")
-    wait_until(lambda: problems(first) == {"recovery_key", "backups_local"}, "only two tasks")
+    wait_until(lambda: problems(first) == {"backups_local"}, "only one task")
     assert all(each.shell("ls /var/lib/one/backups") for each in (first, second, third))
 
 
@@ -159,7 +162,7 @@ for name in {[*own, FLOATING, "cloud.example.org"]}:
 
 def test_the_recovery_key_lets_a_replacement_of_the_first_machine_join(installed_lab, machines):
     first, second, third, spare = machines
-    key = first.shell("cat /etc/one/recovery.key")
+    key = first.shell("cat /root/recovery.key")
     assert "has the zone's CA: 192.168.150.1" in second.shell("oned invite 2>&1 || true")
     first.cut_power()
     assert "--recovery-key" in second.shell("oned invite 2>&1 || true")
@@ -180,10 +183,10 @@ def test_a_restored_copy_joins_only_by_giving_its_database_up(installed_lab):
     first, copy = computers = installed_lab.boot_computers("live-0", "copy-0")
     at_once(computers, "dpkg -i /mnt/1.deb")
     first.shell(
-        "oned bootstrap 192.168.150.102; onehost create 192.168.150.103 -i kvm -v kvm;"
-        " onedb backup /root/zone.bck"
+        "oned bootstrap 192.168.150.102 --recovery-key /root/recovery.key;"
+        " onehost create 192.168.150.103 -i kvm -v kvm; onedb backup /root/zone.bck"
     )
-    for name in ("/root/zone.bck", "/etc/one/recovery.key"):
+    for name in ("/root/zone.bck", "/root/recovery.key"):
         shutil.copy(f"/proc/{first.pid}/root{name}", f"/proc/{copy.pid}/root/root")
     copy.shell("cd; onedb restore zone.bck --recovery-key recovery.key; systemctl start opennebula")
     wait_until(lambda: "is inactive" in copy.shell("onezone show 0"), "it finds its original")
@@ -204,11 +207,11 @@ def test_one_command_goes_back_in_time_and_one_recovers_a_lost_quorum(installed_
     switch_off(installed_lab)
     first, second, third = computers = installed_lab.boot_computers("back-0", "back-1", "back-2")
     at_once(computers, "dpkg -i /mnt/1.deb")
-    (command,) = JOIN.findall(first.shell("oned bootstrap 192.168.150.104"))
+    key = "--recovery-key /root/recovery.key"
+    (command,) = JOIN.findall(first.shell(f"oned bootstrap 192.168.150.104 {key}"))
     at_once([second, third], command)
     first.shell("onegroup create kept; onedb backup /root/zone.bck; onegroup create mistake")
 
-    key = "--recovery-key /etc/one/recovery.key"
     output = first.shell(f"onedb restore /root/zone.bck {key} --force --keep-servers")
     assert "The server leads. Next, run 'onezone reclaim'" in output
     assert "Nothing differs" in first.shell("onegroup create later; onezone reclaim")
@@ -217,7 +220,7 @@ def test_one_command_goes_back_in_time_and_one_recovers_a_lost_quorum(installed_
     groups = third.shell("onegroup list")
     assert [name in groups for name in ("kept", "mistake", "later")] == [True, False, True]
 
-    shutil.copy(f"/proc/{first.pid}/root/etc/one/recovery.key", f"/proc/{third.pid}/root/root")
+    shutil.copy(f"/proc/{first.pid}/root/root/recovery.key", f"/proc/{third.pid}/root/root")
     first.cut_power()
     second.cut_power()
     output = third.shell("onedb restore --recovery-key /root/recovery.key --confirm")

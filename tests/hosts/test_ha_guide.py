@@ -183,7 +183,7 @@ def admin(
     """Bootstrap the zone. ``fe1`` has run alone before, and ``fe2`` never.
 
     Root keeps the package's SERVER_ID, and overlooks the printed step at first. oneadmin starts
-    from OpenNebula's SERVER_ID.
+    from OpenNebula's SERVER_ID, and has a recovery key, so that no follower can open a backup.
     """
     lab = InstalledLab(tmp_path_factory.mktemp("guide"), package)
     try:
@@ -196,6 +196,8 @@ def admin(
         admin.as_root("fe1", "systemctl start opennebula")
         admin.run("fe1", "oneuser create discarded a-secret")
         admin.start_first_server()
+        if admin.user == "oneadmin":
+            admin.as_root("fe0", "onedb seal --new-key /root/recovery.key")
         for server_id in (1, 2):
             admin.add_server(HOSTS[server_id], server_id, overlooks_join=admin.user == "root")
         yield admin

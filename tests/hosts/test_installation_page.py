@@ -1,7 +1,7 @@
 """Follows the page on installing on bare metal, from empty machines to a restored zone.
 
-The test types the page's commands. It only fills in a token and a date, confirms a question, and
-emulates the guest, since the lab has no KVM.
+The test types the page's commands. It only fills in a token, a key and a date, confirms a
+question, and emulates the guest, since the lab has no KVM.
 """
 
 import re
@@ -13,7 +13,7 @@ from tests.hosts import pages
 from tests.hosts.hypervisors import IMAGE, Hypervisors
 from tests.hosts.installed import Computer, InstalledLab, at_once
 from tests.hosts.lab import wait_until
-from tests.hosts.pages import JOIN, problems, states
+from tests.hosts.pages import JOIN, KEY, problems, states
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(1800)]
 
@@ -83,12 +83,12 @@ def test_the_page_leads_to_a_guest_and_through_a_disaster(installed_lab: Install
     sample, servers_shown = re.findall(
         r"```text\n(.*?)```", (pages.FOLDER / PAGE).read_text(), re.DOTALL
     )
-    varying = r"(?<=--fingerprint )\S+|(?<=echo )\S+|(?<=before ).*"
+    varying = r"(?<=AGE-SECRET-KEY-1)\S+|(?<=--fingerprint )\S+|(?<=echo )\S+|(?<=before ).*"
     assert re.sub(varying, "", sample) in re.sub(varying, "", said)
     tutorials.assert_shown(servers_shown, reader.follow("Add servers"), "onezone show\n")
     assert states(first) == WHOLE
-    wait_until(lambda: problems(first) == {"recovery_key", "backups_local"}, "two tasks are left")
-    reader.follow("Keep the key and the backups")
+    wait_until(lambda: problems(first) == {"backups_local"}, "one task is left")
+    reader.follow("Keep the backups")
     wait_until(lambda: not problems(first), "nothing is left to do")
     identity = first.shell(IDENTITY)
 
@@ -120,6 +120,7 @@ def test_the_page_leads_to_a_guest_and_through_a_disaster(installed_lab: Install
     let_in(hypervisors, new)
     hypervisors.publish_names(*others)
     reader.follow("Install the package", on=["server-3", "server-4", "server-5"])
+    new.shell(f"echo {KEY.findall(reader.printed)[0]} > /root/recovery.key")
     said = reader.follow("Restore the zone")
     assert new.shell(IDENTITY) == identity
     at_once(others, JOIN.findall(said)[-1])

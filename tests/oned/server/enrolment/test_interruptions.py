@@ -15,7 +15,7 @@ from oned.server.enrolment.open_invitations import OpenInvitations
 from oned.storage.sealed.keys import Keyring, RecoveryKey
 from tests.oned.server.enrolment.interrupting import KILLED, run
 
-pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
 AUTO = 'FEDERATION = [ SERVER_ID = "AUTO" ]\n'
 BOOTSTRAP = "oned bootstrap 192.0.2.10/24 --interface lo --address 127.0.0.1 --name chosen"
@@ -30,7 +30,9 @@ def files_of(machine):
     assert code == 0, output
     tls.load_api(*(machine.etc / "tls" / name for name in ("tls.crt", "tls.key", "ca.crt")))
     found = {
-        re.sub(r"\d+", "N", str(path.relative_to(machine.home))): oct(path.stat().st_mode)
+        re.sub(r"[0-9a-f]{16,}|\d+", "N", str(path.relative_to(machine.home))): oct(
+            path.stat().st_mode
+        )
         for path in machine.home.rglob("*")
         if path.is_file()
     }

@@ -261,9 +261,9 @@ def _summarize(machine: Layout, servers: int, *, has_unit: bool) -> None:
     url = urlsplit(identity.zone_endpoint(environment.var / "one.db"))
     authority = load_certificate(machine.folders["peers"] / pki.AUTHORITY_CERTIFICATE)
     place = url.hostname if url.port == RPC_PORT else url.netloc
+    echo(f"\nThe zone is set up. This server is {environment.server_name}.\n")
     echo(f"Console:       {url.scheme}://{url.netloc}/console/")
     echo(f"Login:         oneadmin, with the password in {environment.auth_file}")
-    echo(f"\nThe zone is set up. This server is {environment.server_name}.")
     echo(f"\nOn a client:\n  onezone connect {place} --fingerprint {pki.fingerprint(authority)}")
     if not has_unit:
         option = f"-c {config.path}"

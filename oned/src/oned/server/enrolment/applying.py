@@ -91,7 +91,8 @@ def former_identity(path: Path, zone_uuid: str) -> tuple[str, ec.EllipticCurvePr
     """Return the name and key that this machine has from an earlier attempt to join this zone."""
     name = ""
     key_path = path.with_name(joining.PENDING_KEY)
-    for certificate in sorted(parse_config("", path=path).peer.directory.glob("*.crt")):
+    peers = parse_config("", path=path, environ=os.environ).peer.directory
+    for certificate in sorted(peers.glob("*.crt")):
         with suppress(PeerError):
             holder = pki.identity(certificate)
             if holder.name and holder.zone_uuid == zone_uuid:
