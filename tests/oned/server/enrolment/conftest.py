@@ -40,6 +40,7 @@ class Zone:
             f"PEER = [ PORT = {peer} ]\nADMIN = [ PORT = {admin} ]\n"
         )
         self.place, self.url = f"127.0.0.1:{ca}", f"http://127.0.0.1:{api}/RPC2"
+        self.first.environment["ONED_SERVER_ENDPOINT"] = self.url
         self.machines = [self.first]
         done = self.first.run("oned", "setup")
         assert done[0] == 0, done

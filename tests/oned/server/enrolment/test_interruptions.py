@@ -20,8 +20,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 AUTO = 'FEDERATION = [ SERVER_ID = "AUTO" ]\n'
 BOOTSTRAP = "oned bootstrap 192.0.2.10/24 --interface lo --address 127.0.0.1 --name chosen"
 IGNORED = [f"--ignore={check}" for check in ("ports", "interface", "address", "clock", "disk")]
-_UNFINISHED = re.compile(r"(^|/)\.(?!one/|ssh/)|\.before-restore|-(shm|wal)$|\.lock$")
-"""Temporary files, and copies that a restore keeps of what its first attempt has written."""
+_UNFINISHED = re.compile(r"(^|/)\.(?!one/|ssh/)|\.before-restore|-(shm|wal)$|\.(lock|synced)$")
+"""Temporary files, notes that a start writes, and copies of what a first attempt has restored."""
 
 
 def files_of(machine):
