@@ -3765,8 +3765,8 @@ spec:
                         type: boolean
                       recoveryKeySecretRef:
                         description: Secret with the key recovery_key, unless the backup's zone still
-                          has it in this namespace. From a sealed backup, the operator then fills in the
-                          fields that this spec does not state, and creates the missing Secrets and ConfigMaps.
+                          has it in this namespace. From a sealed backup, the operator fills in the fields
+                          that this spec does not state, and creates the missing Secrets and ConfigMaps.
                           Delete the Secret once the zone is ready.
                         required:
                         - name
@@ -4387,6 +4387,10 @@ spec:
                 type: string
                 description: InCluster until 'kubectl onezone take-key' has run, then Taken. Missing if
                   the Secret with the sealing key was deleted. Absent if the operator has created no key.
+              restoreKeySecret:
+                maxLength: 253
+                type: string
+                description: The Secret in which the operator has found the recovery key of spec.bootstrap.restore.
               credentials:
                 description: How the zone stores credentials.
                 required:

@@ -138,11 +138,13 @@ def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
         code, text = recover(best, "--confirm")
         assert (code, text.count("Next,")) == (0, 1)
         assert f"{behind['name']} at {behind['endpoint']}: answers" in text
-        assert "Nothing to recover" in recover(best, "--confirm")[1]
+        code, text = recover(best, "--confirm")  # as after an interruption
+        assert (code, "Next," in text, "restored up to" in text) == (0, True, False)
         course.inside.start(best["name"])
         course.inside.save()
         until(lambda: zone.leader()["name"] == best["name"], "the survivor leads")
         allocate(zone, best, "new")
+        assert "Nothing to recover" in recover(best, "--confirm")[1]
         trail = course.inside.client(best["endpoint"]).call("one.zone.audit", "0")
         assert "lost quorum" in trail
         course.join(behind["name"])  # It needs no command of its own.

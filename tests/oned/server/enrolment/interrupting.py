@@ -40,5 +40,7 @@ def _main(variables, words, source, output, dies_at):
     )
     with source.open() as sys.stdin, output.open("w") as sys.stdout:
         sys.stderr = sys.stdout
-        code = exit_code({"oned": main.oned, "onedb": onedb}[words[0]], words[0], words[1:], failure=1)
+        code = exit_code(
+            {"oned": main.oned, "onedb": onedb}[words[0]], words[0], words[1:], failure=1
+        )
     os._exit(code)

@@ -90,7 +90,7 @@ def join(where: Address, path: Path, choices: Choices, *, force: bool, start: bo
         Step.REGISTER: run.register,
         Step.RENEW: run.certify_api,
         Step.START: run.start,
-        Step.BACKUP: lambda: run.votes and steps.back_up(),
+        Step.BACKUP: lambda: steps.back_up() if run.votes else None,
     }
     steps.execute(chosen, path, own)
     if not has_unit:

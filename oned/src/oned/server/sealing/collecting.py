@@ -28,9 +28,10 @@ ENTRIES_MAX = 5000
 DEPTH_MAX = 16
 
 _SKIPPED = re.compile(
-    r"^\.\.|^\.(join\.key|first-server)$|\.before-|(^|\.)backup-\d{8}-\d{6}|^__pycache__$"
+    r"^\.\.|^\.(join\.key|first-server)$|\.before-|(^|\.)backup-\d{8}-\d{6}"
+    r"|^(__pycache__|zone_servers)$"
 )
-"""The internals of Kubernetes' mounts, unfinished work, and the copies of replaced files."""
+"""The internals of Kubernetes' mounts, unfinished work, derived files and replaced ones."""
 
 
 class Collector:
