@@ -112,7 +112,9 @@ async def test_a_step_costs_few_calls_of_the_api_server():
             calls = [each for each in world.requests[before:] if not each.startswith("read")]
             # The first reconciliation of a new zone looks up every name that it will use.
             # So does that of new companions, for their seven objects.
-            if number == 0 and "FireEdge" in operation.name:
+            # An import's dry run lasts until the cache asks again for the missing objects.
+            is_late = "import" in operation.name and "apply StatefulSet zone" in calls
+            if is_late or (number == 0 and "FireEdge" in operation.name):
                 calls = [each for each in calls if not each.startswith("get")]
             if not (number == 0 and operation.servers == 0):
                 worst = max(worst, len(calls))

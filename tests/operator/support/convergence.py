@@ -37,8 +37,7 @@ async def prepare(
     """
     world = kind(pod_stays=ticks, commit_takes=ticks, controller_takes=controller_takes)
     if operation.servers:
-        https = HTTPS if operation.is_https else {}
-        world.declare(replicas=operation.servers, **DELETED, **https)
+        world.declare(replicas=operation.servers, **DELETED, **HTTPS)
         await _settle(world)
     if operation.fenced:
         world.declare(fencedServers=[operation.fenced])
@@ -236,7 +235,10 @@ def _objects(names: set[str], pods: set[str]) -> set[tuple[str, str]]:
 def _console(world: World) -> set[tuple[str, str]]:
     console = world.zone().spec.console
     kinds = {"Service": console.enabled, "Ingress": console.ingress}
-    return {(kind, "zone-console") for kind, is_wanted in kinds.items() if is_wanted}
+    trust = {
+        (kind, "zone-console-ca") for kind in ("Secret", "ServersTransport") if console.ingress
+    }
+    return trust | {(kind, "zone-console") for kind, is_wanted in kinds.items() if is_wanted}
 
 
 def _policies(world: World) -> set[tuple[str, str]]:
@@ -252,6 +254,7 @@ def _check_certificates(world: World, names: set[str]) -> None:
     assert set(authority["metadata"]["annotations"]) == {
         naming.UUID_ANNOTATION,
         naming.BOOTSTRAPPED_ANNOTATION,
+        *naming.KEPT_ANNOTATIONS,
     }
     peers = world.objects[("Secret", "zone-peers")]["data"]
     files = {f"{name}.{suffix}" for name in names for suffix in ("crt", "key")}

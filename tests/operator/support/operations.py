@@ -21,7 +21,6 @@ class Operation:
     name: str
     servers: int
     start: Callable[[World], None]
-    is_https: bool = False
     is_outage: bool = False
     """The zone is down before or during it, so only the end state is checked."""
     replaced: str = ""
@@ -76,7 +75,7 @@ def _promote(world: World) -> None:
 
 COMPANIONS = {"fireEdge": {"image": "edge:1"}, "oneFlow": {"image": "flow:1"}}
 EXPOSED = {"ingress": {"host": "cloud.example"}}
-HTTPS = {"tls": {"enabled": True, "authorityOverlapSeconds": 3}}
+HTTPS = {"tls": {"authorityOverlapSeconds": 3}}
 
 
 def _ask_for_another_authority(world: World) -> None:
@@ -294,12 +293,9 @@ OPERATIONS = (
     Operation("remove the Ingress", 1, _declare(console={}), has_ingress=True),
     Operation("repair the route", 3, _fail_over_without_hook),
     Operation("roll without a hook", 3, _roll_without_hook),
-    Operation("make a new zone of https", 0, _declare(replicas=1, **DELETED, **HTTPS)),
-    Operation("grow 1 to 3 of https", 1, _declare(replicas=3), is_https=True),
     Operation("rotate the authority", 3, _ask_for_another_authority),
-    Operation("rotate the authority of https", 3, _ask_for_another_authority, is_https=True),
-    Operation("renew the API's certificate", 3, _lose_api_certificate, is_https=True),
-    Operation("name the API differently", 3, _add_a_name, is_https=True),
+    Operation("renew the API's certificate", 3, _lose_api_certificate),
+    Operation("name the API differently", 3, _add_a_name),
     Operation("hand over", 3, _ask("HandOver", server=f"{ZONE}-2"), is_done=_leads(f"{ZONE}-2")),
     Operation(
         "hand over to the best", 3, _ask("HandOver"), is_done=lambda w: w.leader != f"{ZONE}-0"
