@@ -111,7 +111,9 @@ class TransportRules:
         return Route(
             with_scheme(endpoint, "https"),
             certificates.peer.client,
-            partial(pki.verify, zone_uuid=certificates.zone_uuid, name=member and member.name),
+            partial(
+                pki.verify, zone_uuid=certificates.zone_uuid, name=member.name if member else None
+            ),
             may_be_proxy=member is not None and may_be_proxy(member, self._config),
         )
 

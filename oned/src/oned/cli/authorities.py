@@ -53,9 +53,9 @@ def context_for(environ: Mapping[str, str], endpoint: str) -> ssl.SSLContext | N
     """
     if path := saved(environ, endpoint):
         return context_from(path)
-    if saved_name(endpoint) and os.access(path := config_path(environ).absolute(), os.R_OK):
+    if saved_name(endpoint) and os.access(conf := config_path(environ).absolute(), os.R_OK):
         with suppress(OnedError, OSError):  # The handshake then reports an unknown CA.
-            return of_server(load_config(path, server_variables(path)))
+            return of_server(load_config(conf, server_variables(conf)))
     return None
 
 

@@ -104,7 +104,8 @@ class _MemberContext(ssl.SSLContext):
 
     def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
         """Start TLS on a socket, with ``MEMBER_NAME`` as the server's name."""
-        return super().wrap_socket(*arguments, **options | {"server_hostname": MEMBER_NAME})
+        options["server_hostname"] = MEMBER_NAME
+        return super().wrap_socket(*arguments, **options)
 
 
 def member_context(authority: Path) -> ssl.SSLContext:

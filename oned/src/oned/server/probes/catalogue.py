@@ -80,7 +80,7 @@ def build(
         *([network] if config.raft.floating_ip_check else []),
         Keys(
             api.changes.services,
-            api.certificates and api.certificates.own,
+            api.certificates.own if api.certificates else None,
             environment,
             leads,
             is_readable,
