@@ -3,7 +3,6 @@
 import asyncio
 import shutil
 from contextlib import closing
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -11,7 +10,7 @@ from aiohttp import web
 
 from oned.base.errors import JoinError, PeerError
 from oned.cli.server import rotating
-from oned.config import Config, Environment
+from oned.config import Environment, parse_config
 from oned.net import pki, tls
 from oned.net.pki import issuing
 from oned.net.pki.files import load_key
@@ -23,6 +22,12 @@ from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import Store
 
 REFUSED = "no member of the zone, or its key is not the latest"
+
+
+def member_config(peers):
+    """Return the settings of a member whose files are all below ``peers``."""
+    text = f'FEDERATION = [ SERVER_ID = "AUTO" ]\nPEER = [ DIRECTORY = "{peers}" ]'
+    return parse_config(text, path=peers / "oned.conf")
 
 
 class Site:
@@ -55,7 +60,7 @@ class Site:
 
     async def renew(self, peers=None, vouched=""):
         peers = peers or self.peers
-        config = replace(Config(), peer=replace(Config().peer, directory=peers))
+        config = member_config(peers)
         environment = Environment("b", "", "", "", var=peers)
         renewed = await asyncio.to_thread(
             renewal.renew, config, environment, self.source(peers, vouched)
@@ -76,12 +81,12 @@ async def site(tmp_path):
     site = Site(tmp_path)
     files = (site.ca / "ca.crt", site.ca / "ca.key")
     certificates = tls.Certificates("ca", files, lambda: tls.load_issuer(site.ca))
-    zone = Zone(Config(), Environment("a", "", "", "", var=tmp_path), site.ca)
+    zone = Zone(member_config(tmp_path), Environment("a", "", "", "", var=tmp_path), site.ca)
     runner = web.AppRunner(issuer.Issuer(zone, reload=certificates.look).application())
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=certificates.server).start()
     site.port = runner.addresses[0][1]
-    assert await site.renew() == []
+    assert await site.renew() == [site.peers / "tls/tls.crt"]
     yield site
     await runner.cleanup()
 
