@@ -1,13 +1,12 @@
 """A wrong clock, here or at the CA, replaces no working certificate."""
 
 import time
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from oned.base.errors import JoinError
-from oned.config import Config, Environment
+from oned.config import Environment, parse_config
 from oned.fitness.clocks import Memory
 from oned.net import pki
 from oned.net.pki import issuing
@@ -22,9 +21,11 @@ class Machine:
 
     def __init__(self, home):
         self.authority = pki.create_authority(home / "ca")
-        self.config = replace(Config(), peer=replace(Config().peer, directory=home / "peers"))
+        text = f'FEDERATION = [ SERVER_ID = "AUTO" ]\nPEER = [ DIRECTORY = "{home}/peers" ]'
+        self.config = parse_config(text, path=home / "oned.conf")
         self.environment = Environment("a", "", "", "", var=home)
         self.issue()
+        pki.issue_api(self.authority, hosts=["a"], directory=home / "tls")
 
     def issue(self):
         pki.issue_server(self.authority, "a", hosts=(), directory=self.config.peer.directory)
