@@ -173,12 +173,12 @@ class Lab:
     # Zones
 
     def declare(self, namespace: str, name: str, **spec: Any) -> Any:
-        """Create a OneZone, or change its spec."""
+        """Create a OneZone, or change its spec. Its schedule is off, since no Job runs here."""
         manifest = {
             "apiVersion": "onezone.dev/v1alpha1",
             "kind": "OneZone",
             "metadata": {"name": name, "namespace": namespace},
-            "spec": spec,
+            "spec": {"backup": {"suspend": True}, **spec},
         }
         return self.api.apply(f"{ZONES}/namespaces/{namespace}/onezones/{name}", manifest)
 

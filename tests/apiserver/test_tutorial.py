@@ -27,7 +27,7 @@ CHANGES = {
     r"(driver|DS_MAD|TM_MAD|VN_MAD)(: |=)\w+": r"\1\2dummy",
     r"10\.213\.0\.100": "192.0.2.100",
     r"10\.213\.": "127.0.",
-    r" +profile: Production\n": "",  # Simulated servers neither protect credentials nor back up.
+    r"(kind: OneZone\n(?:.*\n)*?spec:\n)": r"\1  backup: {suspend: true}\n",  # No Job runs here.
     "namespace: default": f"namespace: {HOME}",
     "onezone-operator-tenant": f"{RELEASE}-tenant",
 }

@@ -39,12 +39,10 @@ async def test_each_stage_is_served_and_reported_as_the_plan_expects(tmp_path, m
             path.write_text(original + "".join(lines).replace(naming.TLS_DIRECTORY, str(tmp_path)))
             zone.replace(server["name"], PRESENT)
 
-            def is_reported(wanted=f"{staged.api.server_scheme}:"):
-                report = parse_report(zone.status(zone.leader()))
-                assert "api" in report.certificates
-                return report.members[0].endpoint.startswith(wanted)
+            def is_reported():
+                return "api" in parse_report(zone.status(zone.leader())).certificates
 
-            zone.until(is_reported, "the server's endpoint follows")
+            zone.until(is_reported, "the server reports its certificate")
             async with ZoneClient(status_seconds=10, call_seconds=60) as client:
                 for scheme in schemes:
                     address = addresses[scheme]

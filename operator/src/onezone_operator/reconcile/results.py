@@ -10,7 +10,7 @@ from typing import Any
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.request import Request
-from onezone_operator.reconcile.backup.backups import zone_backups
+from onezone_operator.reconcile.backup.ownership import zone_backups
 from onezone_operator.reconcile.steps import ReportBackup, ReportTask, Step
 from onezone_operator.reconcile.verdict import Verdict, progress
 
