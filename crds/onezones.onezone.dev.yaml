@@ -4378,7 +4378,7 @@ spec:
                     - Taken
                     - Missing
                     type: string
-                    description: 'Only release 0.7 writes it: see status.recoveryKey.'
+                    description: 'No longer written: see status.recoveryKey.'
               recoveryKey:
                 enum:
                 - InCluster

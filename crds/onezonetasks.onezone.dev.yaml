@@ -142,6 +142,7 @@ spec:
                   - key
                   - hook_script
                   - settings
+                  - cleartext
                   - descriptors
                   - all
                   type: string

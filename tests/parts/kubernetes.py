@@ -50,8 +50,8 @@ KUBERNETES = (
     ),
     on_kind(
         "kind-profile",
-        "the README's zone gets the production profile, and returns from its backup and key",
-        files("tests/e2e", "production_profile"),
+        "the README's zone is safe by default, and returns from its backup and key",
+        files("tests/e2e", "defaults"),
         inputs=(*CLUSTER, "database", "server", "manual"),
     ),
     on_kind(

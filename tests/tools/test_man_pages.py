@@ -17,7 +17,7 @@ def test_a_page_has_topics_examples_options_and_nested_commands(tmp_path):
     page = gzip.decompress((tmp_path / "man8/oned.8.gz").read_bytes()).decode()
     assert page.index(".SS Everyday commands") < page.index(r"\fBoned pki rotate\fR")
     assert r"Example: \fBoned demo \-\-examples\fR" in page
-    assert r"\fB\-\-confirm\fR" in page
+    assert r"\fB\-\-force\fR" in page
 
 
 @pytest.mark.integration

@@ -48,7 +48,7 @@ def build_calls() -> str:
             f"\n## {resource}\n\n| method | parameters | right | server | |\n|---|---|---|---|---|"
         )
         for method in group:
-            since = f". Needs zone level {method.level:d}" if method.level > FLOOR else ""
+            since = f". From zone level {method.level:d} on" if method.level > FLOOR else ""
             cells = (
                 f"`{method.name}`",
                 ", ".join(map(_shown, method.parameters)),

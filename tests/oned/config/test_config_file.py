@@ -40,7 +40,7 @@ def test_shipped_file_states_exactly_the_defaults():
 
 def test_shipped_file_gives_every_attribute():
     uncommented = re.sub(
-        r"\n#(RAFT_|API_TLS|ARCHIVE|STANDBY|STRICT_|  [A-Z_]+ +=)", r"\n\1", default_text()
+        r"\n#(RAFT_|API_TLS|ARCHIVE|STANDBY|  [A-Z_]+ +=)", r"\n\1", default_text()
     )
     given = Template.parse(uncommented)
 
@@ -56,7 +56,8 @@ def test_shipped_file_gives_every_attribute():
         assert setting.name in given
         if hasattr(setting, "settings"):
             items = {item.metadata[METADATA].name for item in fields(setting.settings)}
-            assert set(given.vector(setting.name)) == items - {"ALLOW_HTTP"}  # only for upgrades
+            only_for_upgrades = {"ALLOW_HTTP", "ENCRYPT"}
+            assert set(given.vector(setting.name)) == items - only_for_upgrades
 
 
 def test_empty_file_gives_the_defaults():

@@ -148,7 +148,7 @@ def test_file_saved_on_windows_is_read(tmp_path, encoding):
     path = tmp_path / "oned.conf"
     path.write_text(default_text().replace("= 2633", "= 3000"), encoding=encoding, newline="\r\n")
     config = load_config(path)
-    assert (config, config.warnings) == (Config(port=3000), ())
+    assert (config, config.warnings) == (parse_config("PORT = 3000", path=path), ())
 
 
 def test_joining_server_does_not_inherit_a_lower_case_id():

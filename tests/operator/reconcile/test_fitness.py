@@ -46,7 +46,7 @@ def status_of(told, before=None):
 
 
 def test_the_operator_knows_the_names_of_the_daemon():
-    assert set(get_args(ImpairmentName)) == {*impairments.ALL, choice.EVERYTHING}
+    assert set(get_args(ImpairmentName)) == {*impairments.ALL, choice.EVERYTHING, "cleartext"}
 
 
 @pytest.mark.parametrize(

@@ -74,6 +74,7 @@ _LOCAL = {
     "descriptors": f"Raise the limit with 'ulimit -n', and in that shell run {_RESTART}.",
     "hook_script": "Copy the script into {directory}/{server}/var/remotes/hooks.",
     "key": "Provide what the message names. The zone's keys are in {directory}.",
+    "recovery_key": "Move the recovery key out of {directory}.",
     "server_endpoint": "A local zone cannot move. In {directory}/{server}/oned.conf, restore the"
     f" ports that the zone lists, and run {_RESTART}.",
     "settings": f"Give each server's oned.conf the same values, and run {_RESTART}.",

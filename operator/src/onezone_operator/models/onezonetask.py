@@ -21,9 +21,9 @@ from onezone_operator.models.request import Request, RequestSpec, RequestStatus
 
 ImpairmentName = Literal[
     "address", "api_port", "database", "no_hosts", "hosts", "clock", "peers", "cpu", "disk_speed",
-    "disk_space", "key", "hook_script", "settings", "descriptors", "all",
+    "disk_space", "key", "hook_script", "settings", "cleartext", "descriptors", "all",
 ]  # fmt: skip
-"""What ``one.zone.transferleader`` accepts in ``despite``."""
+"""What ``one.zone.transferleader`` accepts in ``despite``. Only stored tasks have "cleartext"."""
 
 
 class BackupReference(Model):

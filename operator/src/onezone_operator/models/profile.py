@@ -22,7 +22,7 @@ class ProfileStatus(Model):
     """Name of the profile."""
 
     recovery_key: KeyState | None = None
-    """Only release 0.7 writes it: see status.recoveryKey."""
+    """No longer written: see status.recoveryKey."""
 
 
 def recall(metadata: Metadata) -> ProfileStatus | None:

@@ -5,11 +5,12 @@ import subprocess
 
 import pytest
 
-from oned.config import load_environment, parse_config, profile
+from oned.config import load_environment, parse_config
 from oned.model import standby
 from oned.model.tables import attributes, backup_report
 from oned.server.probes.backups import NIGHTLY_FILE
 from oned.server.probes.safekeeping import COPIED_FILE, Nightly, Safekeeping
+from oned.storage.sealed.keys import LOOSE_RECOVERY_KEY
 from tests.oned.resources.conftest import inventory
 from tools.commands import ROOT
 
@@ -74,7 +75,7 @@ async def test_a_copy_counts_until_it_is_eight_days_behind(found, tmp_path):
 
 
 async def test_the_recovery_key_is_reported_with_its_place(found, tmp_path):
-    (path := tmp_path / profile.RECOVERY_KEY).touch(0)
+    (path := tmp_path / LOOSE_RECOVERY_KEY).touch(0)
     finding = (await found(READY))["recovery_key"]
     assert (finding.detail, str(path) in finding.remedy) == ("The recovery key is still on a", True)
 

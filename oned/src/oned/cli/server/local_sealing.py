@@ -1,15 +1,15 @@
 """Gives the servers of a local zone the sealing key of its recovery key, if it has one."""
 
 from oned.cli.server.local_zone import LocalZone
-from oned.config import load_environment, profile
+from oned.config import load_environment
 from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout
-from oned.storage.sealed.keys import Keyring, RecoveryKey, SealingKey
+from oned.storage.sealed.keys import LOOSE_RECOVERY_KEY, Keyring, RecoveryKey, SealingKey
 
 
 def create_key(zone: LocalZone) -> None:
     """Seal a new zone's backups for a recovery key in its directory, outside the servers' own."""
-    if not (path := zone.directory / profile.RECOVERY_KEY).exists():
+    if not (path := zone.directory / LOOSE_RECOVERY_KEY).exists():
         RecoveryKey.generate().save(path)
     _install(zone, RecoveryKey.read(path).sealing_keys()[0])
 

@@ -172,11 +172,14 @@ class Keys(Repeated[Facts]):
     def _certificate_fault(self) -> str:
         """Return a phrase if the API certificate has expired or is not valid yet; else "".
 
-        If it is valid but its replacement was rejected, set a notice.
+        If its files were rejected while another certificate serves, set a notice.
         """
         if self._certificates is None:
             return ""
         report = self._certificates.report()
+        if not self._certificates.is_loaded:  # Clients get the peer certificate.
+            self._notice = "has refused its API certificate" if report["refused"] else self._notice
+            return ""
         now = self._services.sources.shown_time()
         if now >= datetime.fromisoformat(report["not_after"]).timestamp():
             return f"has an API certificate that expired at {report['not_after']}"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from oned.base.advice import LOCAL
 from oned.base.background import until_tick
-from oned.config import Config, Environment, profile
+from oned.config import Config, Environment
 from oned.config.installation import installation_of
 from oned.fitness import problems
 from oned.fitness.impairments import Finding
@@ -21,7 +21,7 @@ from oned.model.tables.entry import Reader
 from oned.server.probes.backups import NIGHTLY_FILE
 from oned.server.probes.files import Background
 from oned.storage.sealed import keys
-from oned.storage.sealed.keys import Keyring
+from oned.storage.sealed.keys import LOOSE_RECOVERY_KEY, Keyring
 
 COPIED_FILE = "nightly-backup.copied"
 """In the state directory. Whatever brings the nightly backups to another machine touches it."""
@@ -122,7 +122,7 @@ class Safekeeping(Probe[Nightly]):
         taken = _modified(self._environment.var / NIGHTLY_FILE)
         copied = _modified(self._environment.var / COPIED_FILE)
         is_copied = taken is not None and copied is not None and taken - copied < COPY_LAG_SECONDS
-        places = [self._config.path.absolute().with_name(profile.RECOVERY_KEY)]
+        places = [self._config.path.absolute().with_name(LOOSE_RECOVERY_KEY)]
         if not (
             self._config.standby or self._environment.pod_name
         ):  # A primary of 0.7 may need it.

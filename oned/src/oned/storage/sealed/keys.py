@@ -30,6 +30,9 @@ FOLDER = "sealing"
 
 SEALING_KEY = "sealing_key"
 RECOVERY_KEY = "recovery_key"
+LOOSE_RECOVERY_KEY = "recovery.key"
+"""A demo's key, or the one that 0.7 left beside oned.conf. It never gets into a backup."""
+
 FILE_BYTES = 16 * 1024
 GIVE_A_KEY = (
     "give --recovery-key FILE, with the recovery key that the zone had then, or if it had none, a"
