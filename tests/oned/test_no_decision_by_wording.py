@@ -32,6 +32,7 @@ ALLOWED = {
         "federation/forwarding.py": (1, "it looks for the warning that it has just added"),
         "importing/settings.py": (1, "it shortens a text for display"),
         "model/activation.py": (1, "an old row has a reason without a code"),
+        "model/calls/registry.py": (1, "the phrase is a code"),
         "model/common/dangling.py": (2, "see MARKERS"),
         "node/peer_handler.py": (1, "the phrase is a code"),
         "node/recovery.py": (1, "it avoids repeating a text"),

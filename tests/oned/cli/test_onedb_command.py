@@ -208,7 +208,7 @@ def test_options_of_mysql_are_accepted_and_answered(database, tmp_path, capsys):
     restore = ("restore", "-f", "-s", database, "-t", "mysql", "-S", "localhost", "-P", "3306")
     assert run(*restore, backup) == 0
     assert "-t mysql, -S, -P not used" in capsys.readouterr().err
-    assert run("backup", "-f", "-t", "sqlite", "-s", database, backup) == 0
+    assert run("backup", "-f", "--plain", "-t", "sqlite", "-s", database, backup) == 0
     assert capsys.readouterr().err == ""
     assert run("backup", "-f", "--federated", "-s", database, backup) == 255
     assert "leave --federated out" in capsys.readouterr().err

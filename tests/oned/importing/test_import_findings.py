@@ -151,7 +151,7 @@ def test_a_damaged_database_is_refused_even_with_keep_unsupported(imported, clou
 def test_a_user_with_only_a_security_key_is_named(imported, cloud, others):
     items = {"WEBAUTHN_CREDENTIALS": "{'cs':[{'id':'a'}]}", **others}
     cloud.objects["USER"][2]["TEMPLATE"]["SUNSTONE"] = items
-    notes = [it for it in imported(cloud).findings("note") if "console refuses" in it]
+    notes = [it for it in imported(cloud).findings("note") if "only its login tokens work" in it]
     assert [it[:6] for it in notes] == ([] if others else ["USER 2"])
 
 

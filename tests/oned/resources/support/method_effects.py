@@ -109,7 +109,7 @@ CHANGES = [
     ("user.chauth 2 public a-secret", "user.info 2", "AUTH_DRIVER", "public"),
     ("user.enable 2 no", "user.info 2", "ENABLED", "0"),
     ("user.login alice '' 60 1", "user.info 2", "LOGIN_TOKEN/EXPIRATION_TIME", "1700000060"),
-    ("user.passwd 2 password", "user.info 2", "substring(PASSWORD, 1, 16)", "5e884898da280471"),
+    ("user.passwd 2 another1", "user.info 2", "substring(PASSWORD, 1, 16)", "a0ac28d3137a1369"),
     ("user.quota 2 VM=[VMS=7]", "user.info 2", "VM_QUOTA/VM/VMS", "7"),
     *(
         effect

@@ -41,19 +41,11 @@ def for_first_server(
     text = _with_items(text, "FEDERATION", {"SERVER_ID": AUTO})
     if needs_ipv6:
         text = with_ipv6(text, config)
-    text = with_https(text, config, allows_http=False)
-    return _with_items(text, "API_TLS", {"NAMES": " ".join(names)}) if names else text
-
-
-def with_https(text: str, config: Config, *, allows_http: bool) -> str:
-    """Return ``text`` with API_TLS, and with or without plain HTTP beside it."""
     if not config.names_api_certificate:
         folder = config.path.with_name("tls")
         files = {"CERTIFICATE": API_CERTIFICATE, "KEY": API_KEY, "CA": pki.AUTHORITY_CERTIFICATE}
         text = _with_items(text, "API_TLS", {key: folder / name for key, name in files.items()})
-    if allows_http != bool(config.api_tls and config.api_tls.allows_http):
-        text = _with_items(text, "API_TLS", {"ALLOW_HTTP": "YES" if allows_http else "NO"})
-    return text
+    return _with_items(text, "API_TLS", {"NAMES": " ".join(names)}) if names else text
 
 
 def with_ipv6(text: str, config: Config) -> str:

@@ -156,8 +156,9 @@ def _drop_orphans(files: dict[str, File], machine: Layout) -> None:
     """
     trusted = _certificates(files.pop(layout.TRUSTED, File(b"")).content)
     present = _certificates(content_of(machine.folders["ca"] / pki.AUTHORITY_CERTIFICATE))
-    if (tls := machine.config.api_tls) is None or set(trusted) & set(present):
+    if set(trusted) & set(present):
         return
+    tls = machine.config.api_tls
     chain = _certificates(files.get(machine.name(tls.certificate), File(b"")).content)
     if chain and any(pki.has_issued(issuer, chain[0]) for issuer in trusted):
         for path in filter(None, (tls.certificate, tls.key, tls.authority)):
