@@ -26,6 +26,7 @@ from onezone_operator.reconcile.bootstrap.leftovers import plan_leftovers
 from onezone_operator.reconcile.bootstrap.unsealing import find_restore_key
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
+from onezone_operator.reconcile.level import build_level_status
 from onezone_operator.reconcile.objects.certificates import certificate_ends
 from onezone_operator.reconcile.objects.companions import build_companions_status
 from onezone_operator.reconcile.objects.console import build_console_status
@@ -38,7 +39,6 @@ from onezone_operator.reconcile.reporting.conditions import judge
 from onezone_operator.reconcile.reporting.planned_change import is_planned_change
 from onezone_operator.reconcile.reporting.problems import build_problems_status, choose_verdict
 from onezone_operator.reconcile.servers.federation import build_federation_status, used_token
-from onezone_operator.reconcile.servers.level import build_level_status
 from onezone_operator.reconcile.servers.upgrade import hold_defaults
 from onezone_operator.reconcile.standby import build_standby_status
 from onezone_operator.reconcile.steps import Rest, Step, rounded_lag

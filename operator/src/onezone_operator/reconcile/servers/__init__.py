@@ -4,7 +4,6 @@ A new member is a learner until it has caught up, and then a voter. Begin with `
 scales the zone.
 
 - ``rollout``, ``maintenance_windows``, ``upgrade``: replacing outdated pods.
-- ``level``: the zone level, the version of the stored formats.
 - ``volumes``: changes of spec.storage.
 - ``routing``: the route, the leader Service's endpoint.
 - ``topology``, ``placement``, ``moves``, ``spread``: keeping a majority out of one failure domain.
