@@ -87,7 +87,9 @@ async def test_a_task_is_not_repeated_whenever_it_was_saved(spec):
 
 
 async def test_a_backup_keeps_its_file_and_can_be_restored():
-    world = await grown(1)
+    world = World()  # Unlike in a grown one, the recovery key is still in the cluster.
+    world.declare(replicas=1)
+    await settle(world)
     world.ask_backup("march")
     stages, result = await save_each_stage(world), world.backups()[0].status
     for saved in stages:

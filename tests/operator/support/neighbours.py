@@ -198,9 +198,10 @@ class History:
         address = world.objects["Pod", world.leader]["status"]["podIP"]
         assert [endpoint["addresses"] for endpoint in route["endpoints"]] == [[address]]
         assert route["metadata"]["annotations"][naming.TERM_ANNOTATION] == str(world.term)
-        for key in (("StatefulSet", ZONE), ("Service", ZONE), ("Secret", f"{ZONE}-ca")):
+        for key in (("StatefulSet", ZONE), ("Service", ZONE), ("Secret", f"{ZONE}-tls")):
             (owner,) = world.objects[key]["metadata"]["ownerReferences"]
             assert owner["uid"] == world.zone().metadata.uid
+        assert not world.objects["Secret", f"{ZONE}-ca"]["metadata"].get("ownerReferences")
         kept = {task.status.kept_volume for task in world.tasks() if task.is_finished} - {None}
         reclaim_volumes(world)
         assert all(("PersistentVolume", volume) in world.objects for volume in kept)
