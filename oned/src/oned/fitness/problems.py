@@ -428,7 +428,7 @@ PUBLIC_CERTIFICATE_UNUSABLE = Problem(
     "public_certificate_unusable",
     Severity.DEGRADED,
     Subject.SERVER,
-    "For 30 s, it cannot decrypt or load the public certificate",
+    "It cannot decrypt or load the public certificate",
     "Give it the zone's one_key. If that was lost, set the certificate again with"
     " 'onezone certificate'.",
     after_seconds=30,

@@ -92,8 +92,8 @@ class Metrics:
             ),
             "not_after": self._gauge(
                 "oned_certificate_not_after_seconds",
-                "When the certificate in use expires, as a Unix time: of the API port, if that is"
-                " HTTPS, and of the peer port.",
+                "When the certificate in use expires, as a Unix time: of the API port, and of the"
+                " peer port.",
                 "which",
             ),
         }
