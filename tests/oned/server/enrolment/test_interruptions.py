@@ -95,6 +95,22 @@ def test_bootstrap_seals_only_for_a_key_that_it_has_shown(tmp_path):
     assert (code, "files of a zone, but not its database" in output) == (1, True)
 
 
+def test_join_puts_the_keys_of_another_zones_backups_aside(zone, tmp_path):
+    machine = zone.machine("second")
+    machine.environment["ONED_SERVER_NAME"] = ""
+    (machine.etc / "oned.conf").write_text(AUTO)
+    assert run(machine, "oned", "setup")[0] == 0
+    assert run(machine, "onedb", "backup", tmp_path / "former.bck")[0] == 0
+    assert run(machine, "onedb", "seal", "--new-key", tmp_path / "former.key")[0] == 0
+    shutil.rmtree(machine.etc / "ca")  # as on any server but the first
+    code, output = run(machine, "oned", "join", zone.place, "--force", given=zone.invite("second"))
+    assert code == 0, output
+    assert not Keyring.of(machine.etc / "oned.conf").seals()
+    [kept] = (machine.var / ".one").glob("one_key.*")
+    code, output = run(machine, "onedb", "verify", tmp_path / "former.bck", "--recovery-key", kept)
+    assert code == 0, output
+
+
 @pytest.mark.parametrize("is_open", [False, True])
 def test_join_of_a_machine_that_gives_its_own_zone_up(zone, is_open):
     machine = zone.machine("second")

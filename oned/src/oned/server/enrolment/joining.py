@@ -70,7 +70,7 @@ def left_out(joined: messages.Joined) -> tuple[str, ...]:
 
 def retire_authority(etc: Path) -> list[Path]:
     """Rename the CA's directory in ``etc`` and its zone's backup keys; return the new paths."""
-    paths = (etc / name for name in ("recovery.key", keys.FOLDER, "ca"))
+    paths = (etc / name for name in (keys.LOOSE_RECOVERY_KEY, keys.FOLDER, "ca"))
     return [_move_aside(path) for path in paths if path.exists()]
 
 
@@ -96,15 +96,17 @@ def install(
     """Write all files that the CA sent, and return the paths of the backups that this makes.
 
     Replaced SSH files, hook scripts, oned.conf and the certificates of other servers and zones are
-    backed up. Credentials, ``ca.crt`` and this server's own certificate and key are overwritten.
-    The pending key becomes that key. ``api_key`` is that of the API's certificate, if one was sent.
-    oned.conf comes last, because nothing refers to the other files before.
+    backed up, and so is another ``one_key``. Other credentials, ``ca.crt`` and this server's own
+    certificate and key are overwritten. The pending key becomes that key. ``api_key`` is that of
+    the API's certificate, if one was sent. oned.conf comes last, because nothing refers to the
+    other files before.
     """
     config = machine.config
     environment = machine.environment
     pending = config.path.with_name(PENDING_KEY)
     peers = config.peer.directory
-    kept = retire_certificates(peers, keep=joined.server)
+    kept = _retire_keys(machine, joined.credentials.get(environment.key_file.name, ""))
+    kept += retire_certificates(peers, keep=joined.server)
     write(peers / pki.AUTHORITY_CERTIFICATE, joined.authorities.encode(), PUBLIC)
     write(peers / f"{joined.server}.key", pending.read_bytes(), PRIVATE)
     write(peers / f"{joined.server}.crt", joined.certificate.encode(), PUBLIC)
@@ -137,6 +139,19 @@ def install(
     write(path, joined.settings.encode(), SETTINGS_MODE)
     pending.unlink()
     return kept
+
+
+def _retire_keys(machine: Layout, one_key: str) -> list[Path]:
+    """If the machine has another ``one_key``, rename that and its sealing key; return the paths.
+
+    The former zone's backups may open only with its one_key, and this zone's must not be sealed for
+    its recovery key.
+    """
+    file = machine.environment.key_file
+    if not (one_key and file.is_file()) or file.read_bytes().strip() == one_key.encode().strip():
+        return []
+    paths = filter(Path.exists, (machine.etc / keys.FOLDER, file))
+    return [_move_aside(path, f"{BEFORE}-{int(time.time())}") for path in paths]
 
 
 def _move_aside(path: Path, suffix: str = BEFORE) -> Path:
