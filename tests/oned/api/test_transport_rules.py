@@ -14,12 +14,15 @@ from oned.api import transport_rules
 from oned.api.server import ApiServer
 from oned.base.constants import LEVEL
 from oned.cli.client import ClientError, UntrustedError, client_from_environment
+from oned.cli.programs.oneuser.second_factor import log_in_with_code
 from oned.config import parse_config
+from oned.console.routes import Console
 from oned.model.calls.failures import Failure, FailureKind
 from oned.net import pki, protocols, tls
 from oned.net.api_certificates import ApiCertificates, member_context
 from oned.raft.types import Configuration, Member, ServerId
 from oned.server import original_probe
+from oned.transactions.feed import Feed
 
 SESSION = "oneadmin:opennebula"
 CALL = xmlrpc.client.dumps((SESSION,), "one.system.version").encode()
@@ -61,7 +64,9 @@ class Site:
             "peer", (), lambda: tls.load_peer(self.home / "peers", name)
         )
         certificates = ApiCertificates(config, peer, self.authority.zone_uuid)
-        server = ApiServer(self.database, config, certificates=certificates)
+        server = ApiServer(
+            self.database, config, certificates=certificates, keys=[self.home / "one_key"]
+        )
         await server.start()
         try:
             yield server
@@ -115,6 +120,16 @@ async def test_the_level_ends_plain_http_on_open_connections_too(site, remote, h
         assert await post(http, server, **headers) == (200, "OK")
         site.set_level(9)
         assert await post(http, server, **headers) == (400, protocols.USE_HTTPS.reason)
+
+
+async def test_a_login_with_a_code_moves_to_https_too(site, remote):
+    (site.home / "one_key").write_text("k" * 32)
+    async with site.serving() as server:
+        Console(server, Feed(lambda _tables: None), dict)
+        variables = {"ONE_CERT_DIR": str(site.home / "peers")}
+        client = client_from_environment(variables, url(server, host=ANY), SESSION)
+        with pytest.raises(ClientError, match="oneadmin has no second factor"):
+            await asyncio.to_thread(log_in_with_code, client, "123456")
 
 
 async def test_a_server_without_a_zone_refuses_plain_http(site, remote):

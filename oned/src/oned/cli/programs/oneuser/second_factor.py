@@ -24,6 +24,7 @@ def log_in_with_code(client: Client, code: str) -> Client:
     Raises:
         ClientError: the password or the code is refused, or the user has no second factor.
     """
+    client = client.secured()  # The Origin header must name the scheme that is used.
     user, _, password = client.session.partition(":")
     asked, ticket = _post(client, "session", user=user, password=password)
     if ticket or "secret" in asked:
