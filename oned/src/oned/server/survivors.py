@@ -59,11 +59,7 @@ async def find(
 
 
 async def with_leader(endpoints: Sequence[str]) -> str:
-    """Return the first of these API URLs whose server knows a leader, or "" if none does.
-
-    They are asked over HTTPS too, since a server may refuse plain HTTP from another machine.
-    """
-    endpoints = [*endpoints, *(url.replace("http:", "https:", 1) for url in endpoints)]
+    """Return the first of these API URLs whose server knows a leader, or "" if none does."""
     answers = await asyncio.gather(*map(original_probe.ask, endpoints))
     pairs = zip(endpoints, answers, strict=True)
     return next((endpoint for endpoint, answer in pairs if answer and answer["has_leader"]), "")

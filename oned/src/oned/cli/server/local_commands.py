@@ -1,4 +1,4 @@
-"""``oned zone up``, ``harden``, ``down`` and ``status``: a zone of real servers on this machine."""
+"""``oned zone up``, ``down`` and ``status``: a zone of real servers on this machine."""
 
 import contextlib
 import fcntl

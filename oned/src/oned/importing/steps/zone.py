@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from urllib.parse import urlsplit
 
+from oned.base.addresses import is_loopback
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Severity
@@ -28,7 +29,6 @@ from oned.resources.federation import imported
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.storage.bootstrap import bootstrap_change
 
-_LOOPBACK = ("localhost", "127.0.0.1", "::1")
 _GIVE_CONFIG = "Give that zone's own oned.conf with --old-config."
 _COUNTERS = {
     **{model.KIND.table: model.KIND.table for model in MODELS},
@@ -109,7 +109,7 @@ def _front_ends(zone: Zone) -> Iterator[str]:
     endpoints = [each.get("ENDPOINT", "") for each in zone.servers.values()]
     for endpoint in endpoints or [zone.template.get("ENDPOINT")]:
         with suppress(ValueError):
-            if (host := urlsplit(endpoint).hostname) and host not in _LOOPBACK:
+            if (host := urlsplit(endpoint).hostname) and not is_loopback(host):
                 yield host
 
 

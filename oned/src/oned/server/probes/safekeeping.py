@@ -1,12 +1,12 @@
 """Finds what a person has yet to do so that the zone can come back: backups, and their key."""
 
 import asyncio
-import ipaddress
 import os
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from oned.base.addresses import is_loopback
 from oned.base.advice import LOCAL
 from oned.base.background import until_tick
 from oned.config import Config, Environment
@@ -20,8 +20,7 @@ from oned.model.tables.backup_report import BackupReport
 from oned.model.tables.entry import Reader
 from oned.server.probes.backups import NIGHTLY_FILE
 from oned.server.probes.files import Background
-from oned.storage.sealed import keys
-from oned.storage.sealed.keys import LOOSE_RECOVERY_KEY, Keyring
+from oned.storage.sealed.keys import LOOSE_RECOVERY_KEY, RECOVERY_KEY, Keyring
 
 COPIED_FILE = "nightly-backup.copied"
 """In the state directory. Whatever brings the nightly backups to another machine touches it."""
@@ -64,7 +63,7 @@ class Safekeeping(Probe[Nightly]):
         self._environment = environment
         self._reader = reader
         self._is_local = installation_of(config, environment).platform == LOCAL
-        self._is_exposed = not _is_loopback(config.listen_address)
+        self._is_exposed = not is_loopback(config.listen_address)  # else a trial, without backups
         self._keyring = Keyring.of(config.path)
         self._background: Background[tuple[Nightly, _Keys]] = Background()
         self._nightly: Nightly | None = None
@@ -123,20 +122,11 @@ class Safekeeping(Probe[Nightly]):
         copied = _modified(self._environment.var / COPIED_FILE)
         is_copied = taken is not None and copied is not None and taken - copied < COPY_LAG_SECONDS
         places = [self._config.path.absolute().with_name(LOOSE_RECOVERY_KEY)]
-        if not (
-            self._config.standby or self._environment.pod_name
-        ):  # A primary of 0.7 may need it.
-            places.append(Path(self._keyring.folder, keys.RECOVERY_KEY))
+        # A standby may need it there, for a primary of 0.7.
+        if not (self._config.standby or self._environment.pod_name):
+            places.append(Path(self._keyring.folder, RECOVERY_KEY))
         left = next(filter(os.path.exists, map(str, places)), "")
         return Nightly(taken is not None, is_copied), _Keys(self._keyring.seals(), left)
-
-
-def _is_loopback(address: str) -> bool:
-    """Return True if no other machine can reach it. Such a zone is a trial, without backups."""
-    try:
-        return ipaddress.ip_address(address).is_loopback
-    except ValueError:
-        return address.lower() == "localhost"
 
 
 def _modified(path: Path) -> float | None:

@@ -20,7 +20,6 @@ from oned.server.sealing import layout
 from oned.server.sealing.layout import Layout
 from oned.storage.sealed import keys
 from oned.storage.sealed.backups import File
-from oned.storage.sealed.keys import LOOSE_RECOVERY_KEY
 
 BYTES_MAX = 32 << 20
 """Of all files together. Keys and settings are read first, so scripts cannot displace them."""
@@ -52,7 +51,7 @@ class Collector:
         self._user, self._group = machine.owner()
         self._room = BYTES_MAX
         self._entries = 0
-        self._recovery_key = os.path.realpath(machine.etc / LOOSE_RECOVERY_KEY)
+        self._recovery_key = os.path.realpath(machine.etc / keys.LOOSE_RECOVERY_KEY)
 
     def add_authority(self, directory: Path) -> None:
         """Add the files in the CA's directory to ``files``, if the CA's key is readable.
