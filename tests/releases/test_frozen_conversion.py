@@ -65,7 +65,8 @@ class FrozenZone(ZoneWithApi):
         await self.apis[leader.settings.name].changes.decide(converter.convert_batch)
 
     async def result(self):
-        """Return the rows of all tables, once the servers have the same."""
+        """Return the rows of all tables, once the level has risen and the servers have the same."""
+        await until(lambda: any(levels.of(n.reader) == levels.LATEST for n in self.nodes.values()))
         leader = await self.leader()
         last = leader.core.log.last_index
         await until(lambda: all(node.core.applied >= last for node in self.nodes.values()))

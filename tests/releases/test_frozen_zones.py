@@ -92,6 +92,8 @@ def test_after_a_restore(release, source, tmp_path):
         "sealed.bck": [zones.FROZEN / release / source, "--recovery-key", "recovery.key"],
         "archive": [tmp_path / "archive", "--latest"],
     }[source]
+    if source != "archive" and archive.exists():
+        words.append("--without-archive")
     zone.run("onedb", "restore", *words, "--first-server", "-c", zone.conf(FIRST))
     with zone.running(FIRST), zone.client(Client) as client:
         thawed.wait_until_converted(client)
