@@ -5,40 +5,25 @@ from collections.abc import Iterator
 import pytest
 
 from tests.e2e import kube, timeouts
-from tests.e2e.archives import names, wait_until_archived, windows, write
+from tests.e2e.archives import (
+    ON_ONE_NODE,
+    STORAGE,
+    names,
+    shared_volume,
+    wait_until_archived,
+    windows,
+    write,
+)
 from tests.e2e.onezonetasks import Task
 from tests.e2e.zones_with_buckets import zone_of
 
 pytestmark = timeouts.limit(900)
 
-STORAGE = {"volume": {"claimName": "onezone-archive", "path": "zones"}}
-ON_ONE_NODE = {"spread": "Off"}
-
 
 @pytest.fixture
 def volume(nodes: None, namespace: str) -> Iterator[None]:
-    """A volume that belongs to root, like a new file system. Its node gets all pods that mount it,
-    because kind's nodes share no storage.
-    """
-    node, path = kube.nodes("!node-role.kubernetes.io/control-plane")[0], f"/var/local/{namespace}"
-    kube.docker("exec", node, "mkdir", "-m", "755", path)
-    common = {"accessModes": ["ReadWriteMany"], "storageClassName": ""}
-    term = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
-    place = {
-        "local": {"path": path},
-        "capacity": {"storage": "1Gi"},
-        "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [term]}]}},
-    }
-    request = {"volumeName": namespace, "resources": {"requests": {"storage": "1Gi"}}}
-    for kind, name, spec in (
-        ("PersistentVolume", namespace, place),
-        ("PersistentVolumeClaim", "onezone-archive", request),
-    ):
-        manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}}
-        kube.apply({**manifest, "spec": common | spec}, "-n", namespace)
-    yield
-    kube.kubectl("delete", "persistentvolume", namespace, "--wait=false")
-    kube.docker("exec", node, "rm", "-rf", path)
+    with shared_volume(namespace):
+        yield
 
 
 @pytest.mark.usefixtures("volume")

@@ -102,13 +102,14 @@ class Lab:
     Attributes:
         hosts: by name.
         subnet: its first three numbers.
+        switch: the machine that all cables lead to.
         moves: when an address came to a host or left it: moment, host, address, whether it came.
     """
 
     def __init__(self, folder: Path, subnet: str = "192.168.150") -> None:
         self._folder = folder
         self.subnet = subnet
-        self._switch = Machine(["--net"], SWITCH)
+        self.switch = Machine(["--net"], SWITCH)
         self.hosts: dict[str, Machine] = {}
         self._watches: dict[str, threading.Thread] = {}
         self.moves: list[tuple[float, str, str, bool]] = []
@@ -125,13 +126,13 @@ class Lab:
         """Give a host its network card and address, and put its cable into the switch."""
         if name in self.hosts:  # the kernel removes the card of a host that is off when it likes
             self._watches[name].join()
-            self._switch.run("sh", "-c", f"ip link delete {name} 2> /dev/null || true")
+            self.switch.run("sh", "-c", f"ip link delete {name} 2> /dev/null || true")
         self.hosts[name] = host
         # A card keeps its hardware address: others look for the old one for half a minute.
         hardware = f"02:00:00:00:00:{list(self.hosts).index(name) + 1:02x}"
         card = ("peer", "name", CARD, "address", hardware, "netns", host.pid)
-        self._switch.run("ip", "link", "add", "name", name, "type", "veth", *card)
-        self._switch.run("ip", "link", "set", "dev", name, "master", "lan", "up")
+        self.switch.run("ip", "link", "add", "name", name, "type", "veth", *card)
+        self.switch.run("ip", "link", "set", "dev", name, "master", "lan", "up")
         watch = host.start("ip", "-o", "monitor", "address").stdout
         assert watch is not None
         lines = os.fdopen(os.dup(watch.fileno()))  # the host closes its own when it ends
@@ -150,7 +151,7 @@ class Lab:
 
     def plug(self, name: str, *, connected: bool) -> None:
         """Put a host's cable in, or pull it out."""
-        self._switch.run("ip", "link", "set", "dev", name, "up" if connected else "down")
+        self.switch.run("ip", "link", "set", "dev", name, "up" if connected else "down")
 
     def holders(self, address: str) -> set[str]:
         """The hosts that have an address now."""
@@ -166,7 +167,7 @@ class Lab:
 
     def end(self) -> None:
         """End all hosts."""
-        for machine in (*self.hosts.values(), self._switch):
+        for machine in (*self.hosts.values(), self.switch):
             machine.end()
 
     def _watch(self, name: str, lines: TextIO) -> None:

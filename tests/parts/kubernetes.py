@@ -35,7 +35,7 @@ KUBERNETES = (
         files(
             "tests/e2e",
             """backup_to_a_volume backup_to_s3 fixtures import tasks point_in_time restored_copy
-            standby_promoted volumes_grow archive_on_a_volume mysql""",
+            standby_promoted volumes_grow archive_on_a_volume mysql no_secret_leaks""",
         ),
         "MariaDB",
         "S3 server",
