@@ -17,6 +17,7 @@ from lab.processes import wait_until
 from lab.public_authority import PublicAuthority
 from oned.cli import authorities
 from oned.cli.client import Client, ClientError, UntrustedError
+from oned.cli.programs.onezone import first_contact
 from oned.cli.server import local_zone
 from oned.cli.toolkit import tunnel
 from oned.model.pools.encryption import AttributeCipher
@@ -124,6 +125,8 @@ def test_the_life_of_a_public_certificate(zone, tmp_path, monkeypatch):
         assert zone.named_client(authority).call("one.system.version")
         with pytest.raises(ClientError, match=r"\[7\]"):
             asyncio.run(open_tunnel(zone.named_client(authority)))
+    named = (f"https://{name}:{zone.ports()[0]}/RPC2" for name in (NAME, "127.0.0.1"))
+    assert [first_contact.hides_own_certificate(it, pinned) for it in named] == [True, False]
     with pytest.raises(UntrustedError):
         zone.named_client(PublicAuthority().root.pem).call("one.system.version")
 

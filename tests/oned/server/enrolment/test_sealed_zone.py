@@ -8,6 +8,9 @@ import pytest
 
 from lab.processes import free_ports, wait_until
 from lab.zonelab.installation import Machine
+from oned.net import pki
+from oned.net.pki.files import load_certificate
+from oned.net.pki.issuing import hosts_in
 from oned.storage.sealed.keys import RecoveryKey
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
@@ -262,6 +265,26 @@ def test_a_backup_without_the_ca_gives_a_server_with_a_new_one(first, machine, t
     shutil.copy(new.etc / "tls/ca.crt", tmp_path / "trusted")
     new.start()
     assert "alice" in new.succeeds("oneuser", "list")
+
+
+@pytest.mark.parametrize("has_recovery_key", [False, True])
+def test_a_restored_solo_server_has_a_certificate_for_its_address(
+    machine, tmp_path, has_recovery_key
+):
+    key, file, old, new = tmp_path / "key", tmp_path / "zone.bck", machine("old"), machine("new")
+    (old.etc / "oned.conf").write_text("FEDERATION = [ SERVER_ID = -1 ]\n")
+    old.succeeds("oned", "setup")
+    old.succeeds("oned", "init")
+    if has_recovery_key:
+        old.succeeds("onedb", "seal", "--new-key", key)
+    else:
+        shutil.copy(old.var / ".one/one_key", key)
+    old.succeeds("onedb", "backup", file)
+    new.succeeds("onedb", "restore", file, "--recovery-key", key)
+    new.succeeds("oned", "setup")
+    certificate = load_certificate(new.etc / "tls/tls.crt")
+    assert new.address in hosts_in(certificate)
+    assert pki.has_issued(load_certificate(new.etc / "ca/ca.crt"), certificate)
 
 
 def test_one_auth_of_the_caller_is_not_mistaken_for_the_servers(first, machine, tmp_path):

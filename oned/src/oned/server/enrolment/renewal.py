@@ -21,6 +21,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from oned.base.errors import JoinError, PeerError
 from oned.config import Config, Environment
 from oned.net import pki
+from oned.net.endpoint import located
 from oned.net.pki import successions
 from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificates, load_key, write
 from oned.net.pki.issuing import hosts_in
@@ -324,8 +325,8 @@ def unnamed_hosts(config: Config, environment: Environment) -> list[str]:
     if not config.api_tls.certificate.exists() or not (member or config.federation.solo):
         return []
     named = {host.lower() for host in hosts_in(load_certificates(config.api_tls.certificate)[0])}
-    own = (urlsplit(member.endpoint).hostname or "",) if member else ()
-    wanted = api_hosts(config, environment.var / "one.db", own)
+    endpoint = member.endpoint if member else located(environment, config).server_endpoint
+    wanted = api_hosts(config, environment.var / "one.db", (urlsplit(endpoint).hostname or "",))
     return [host for host in wanted if not {host, f"*.{host.partition('.')[2]}"} & named]
 
 

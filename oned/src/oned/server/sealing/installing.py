@@ -132,7 +132,7 @@ def replace_files(manifest: Manifest, machine: Layout, changes: Replacements) ->
         for path in sorted(machine.folders["ca"].glob("*.key")):
             if f"ca/{path.name}" not in files:
                 changes.move_aside(path)
-    elif not machine.config.federation.solo:
+    else:
         _drop_orphans(files, machine)
     outside = {name: files.pop(name) for name in sorted(files) if name.startswith("named/")}
     for name, file in files.items():
@@ -154,13 +154,17 @@ def _drop_orphans(files: dict[str, File], machine: Layout) -> None:
 
     This is for a backup without the CA's key. No new server's files would match them.
     """
-    trusted = _certificates(files.pop(layout.TRUSTED, File(b"")).content)
-    present = _certificates(content_of(machine.folders["ca"] / pki.AUTHORITY_CERTIFICATE))
-    if set(trusted) & set(present):
-        return
     tls = machine.config.api_tls
-    chain = _certificates(files.get(machine.name(tls.certificate), File(b"")).content)
-    if chain and any(pki.has_issued(issuer, chain[0]) for issuer in trusted):
+    if machine.config.federation.solo:
+        is_orphan = not machine.config.names_api_certificate  # ``oned setup`` has issued it.
+    else:
+        trusted = _certificates(files.pop(layout.TRUSTED, File(b"")).content)
+        present = _certificates(content_of(machine.folders["ca"] / pki.AUTHORITY_CERTIFICATE))
+        chain = _certificates(files.get(machine.name(tls.certificate), File(b"")).content)
+        is_orphan = set(trusted).isdisjoint(present) and any(
+            pki.has_issued(issuer, leaf) for issuer in trusted for leaf in chain[:1]
+        )
+    if is_orphan:
         for path in filter(None, (tls.certificate, tls.key, tls.authority)):
             files.pop(machine.name(path), None)
 

@@ -23,6 +23,8 @@ BATCH_ENTRIES = 100
 BATCH_BYTES = 128 * 1024
 """A batch becomes one entry of the standby. It ends before it exceeds these, or has one entry."""
 
+_OTHER_KEY = "the archive is sealed with another key: copy the primary's present one_key here"
+
 
 @dataclass(frozen=True, slots=True)
 class Batch:
@@ -77,7 +79,8 @@ class Tail:
         except StorageError as error:
             self._history = None
             is_damaged = not isinstance(error, NewerRelease | KeyMissing)
-            return Batch(is_behind=True, error=str(error), needs_base=is_damaged)
+            text = _OTHER_KEY if isinstance(error, KeyMissing) else str(error)
+            return Batch(is_behind=True, error=text, needs_base=is_damaged)
         if run and self._end.at < run.end.at:
             return Batch(entries, max((it.time_us for it in entries), default=0), is_behind=True)
         now = timestamps.now()

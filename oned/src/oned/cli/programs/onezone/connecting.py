@@ -51,6 +51,9 @@ def connect(address: str, fingerprint: str | None) -> None:
         echo(f"Saved the zone's CA in {authority}.")
     for warning in _warnings(endpoint):
         echo(f"Warning: {warning}", err=True)
+    if authority and first_contact.hides_own_certificate(endpoint, bundle):
+        echo("Other clients get the zone's public certificate at this name, and must trust its CA.")
+        authority = None
     echo(f"\n{_other_clients(endpoint, authority)}\n\n{_login(is_new=former != endpoint)}")
 
 

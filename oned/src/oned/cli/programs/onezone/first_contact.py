@@ -128,6 +128,20 @@ def verify(endpoint: str, fingerprint: str | None, saved: Path | None) -> str:
     return bundle
 
 
+def hides_own_certificate(endpoint: str, bundle: str) -> bool:
+    """Return True if other programs get a certificate that ``bundle`` does not verify.
+
+    That is the zone's public one, if it covers the endpoint's name.
+    """
+    url = urlsplit(endpoint)
+    try:
+        with socket.create_connection((url.hostname, url.port or 443), TIMEOUT_SECONDS) as plain:
+            authorities.context_of(bundle).wrap_socket(plain, server_hostname=url.hostname).close()
+    except OSError as error:
+        return isinstance(error, ssl.SSLCertVerificationError)
+    return False
+
+
 def _pinned(endpoint: str, fingerprint: str, saved: Path | None) -> ssl.SSLContext:
     """Return a context that trusts only the CA with ``fingerprint``, and verifies ``endpoint``."""
     unverified = client_context()
