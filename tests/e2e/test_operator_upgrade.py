@@ -4,6 +4,7 @@ What docs/how-to/upgrade.md tells users to type is what runs here.
 """
 
 import dataclasses
+import itertools
 import json
 import re
 import shlex
@@ -19,10 +20,22 @@ import yaml
 
 from lab import history
 from oned.model.tables.levels import Level
+from onezone_operator import naming
 from onezone_operator.reconcile.servers.upgrade import FLOOR
-from tests.e2e import clients, https, kube, onezones, timeouts
+from tests.e2e import (
+    clients,
+    https,
+    kube,
+    leader_faults,
+    logins,
+    onezonebackups,
+    onezones,
+    timeouts,
+)
+from tests.e2e.onezonetasks import Task
 from tests.e2e.releases import TAG, image_of, load_both_releases, retag
 from tests.e2e.writer import Writer
+from tests.e2e.zones_with_buckets import ask
 from tools.artifacts import images
 from tools.envs import clusters
 
@@ -43,6 +56,15 @@ LOOKS = 3
 """Of the operator at a zone, after which a write that it wanted to make would have been made."""
 STEADY_SECONDS = 5
 """Between two of them."""
+USERS = 30
+"""Enough for the conversion of their passwords to take some seconds."""
+PLAIN_REQUEST = """
+import http.client
+connection = http.client.HTTPConnection({host!r}, {port}, timeout=30)
+connection.request("POST", "/RPC2", "")
+response = connection.getresponse()
+print(response.status, response.reason)
+"""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -318,3 +340,79 @@ def test_from_the_previous_release(namespace: str, release: str) -> None:
     kube.run(*patch, change, "-n", namespace)
     wait_until_upgraded(pinned)
     writer.assert_nothing_lost(pinned)
+
+
+def kill_leaders_at_each_step(zone: onezones.Zone) -> None:
+    """Kill the leader as soon as each step of an upgrade that has begun is seen, or has passed."""
+
+    def has_new_server(_report: dict[str, Any]) -> bool:
+        return any(version == TAG[:3] for version, _ in versions(zone))
+
+    def is_converting(report: dict[str, Any]) -> bool:
+        return report["credentials"] != "plain"
+
+    def tries_backup(report: dict[str, Any]) -> bool:
+        log = ("-n", zone.namespace, "logs", report["name"], "-c", "oned")
+        return is_converting(report) or "trying a sealed backup" in kube.kubectl(*log)
+
+    steps: dict[str, Callable[[dict[str, Any]], bool]] = {
+        "the rollout": has_new_server,
+        "the move to HTTPS": lambda _: zone.get()["status"]["tls"]["scheme"] == "https",
+        "the rise of the level": lambda report: report["level"]["zone"] > FLOOR,
+        "the trial backup": tries_backup,
+        "the conversion": is_converting,
+    }
+    for step, has_begun in steps.items():
+
+        def leader_in_step(has_begun: Callable[[dict[str, Any]], bool] = has_begun) -> Any:
+            report = zone.server_status(zone.leader())
+            return report["serving"] and has_begun(report) and report
+
+        report = kube.wait_until(f"{step} has begun", leader_in_step, timeouts.ZONE_READY * 2)
+        with leader_faults.killed(zone, report["name"]):
+            state = f"level {report['level']['zone']}, credentials {report['credentials']}"
+            kube.step(f"killed {report['name']} in {step}: {state}")
+
+
+def check_safe(zone: onezones.Zone, sessions: list[str]) -> None:
+    """Check that each server takes these logins, and no plain HTTP from another pod."""
+    wrong = f"{sessions[0]}-not"
+    for server, other in itertools.pairwise([*zone.pods(), zone.pods()[0]]):
+        assert logins.refused(zone, server, [*sessions, wrong]) == [wrong]
+        host = naming.server_host(zone.name, zone.namespace, server)
+        request = PLAIN_REQUEST.format(host=host, port=onezones.API_PORT)
+        assert zone.python(other, request).startswith("400 This port serves only HTTPS")
+    inside = ("-n", zone.namespace, "exec", zone.leader(), "-c", "oned", "--")
+    assert "$argon2id$" in kube.kubectl(*inside, "oneuser", "show", wrong.partition(":")[0])
+
+
+@timeouts.limit(1800)
+def test_leaders_die_at_each_step_from_the_previous_release(namespace: str, release: str) -> None:
+    """A zone with plain HTTP and plain credentials becomes safe, and again after a restore."""
+    manifest = onezones.example("three-servers")
+    del manifest["spec"]["backup"]
+    zone = onezones.make(namespace, manifest, 3)
+    assert versions(zone) == {(release, FLOOR)}
+    assert zone.url().startswith("http:")
+    assert zone.server_status(zone.leader())["credentials"] == "plain"
+    sessions = logins.create(zone, *(f"user-{number}" for number in range(USERS)))
+    claim = "onezone-former"  # The chart's default values allow this prefix.
+    kube.apply(onezonebackups.CLAIM | {"metadata": {"name": claim}}, "-n", namespace)
+    ask(namespace, "before", zoneRef={"name": zone.name}, storage={"volume": {"claimName": claim}})
+    onezonebackups.wait_until_taken(namespace, "before")
+    later = logins.create(zone, "later")
+
+    kube.step("upgrading the operator")
+    upgrade_operator(clusters.CHART)
+    kill_leaders_at_each_step(zone)
+    zone.wait_until_ready(3, timeouts.SERVER_BACK)
+    wait_until_upgraded(zone)
+    check_safe(zone, sessions + later)
+
+    kube.step("restoring the backup of the previous release")
+    task = Task(zone, "back", type="Restore", backupRef={"name": "before"}, confirm=True)
+    task.wait_until_over(timeouts.SERVER_BACK * 2)
+    zone.wait_until_ready(3, timeouts.SERVER_BACK)
+    wait_until_upgraded(zone)
+    check_safe(zone, sessions)
+    assert logins.refused(zone, zone.leader(), later) == later
