@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.hosts import debian
+from tests.hosts import debian, former
 from tests.hosts.front_end import SERVERS, FrontEnd
 from tests.hosts.installed import InstalledLab
 from tests.hosts.lab import Lab, unavailable, wait_until
@@ -75,6 +75,20 @@ def installed_lab(
 def front_end(tmp_path_factory: pytest.TempPathFactory, package: Path) -> Iterator[FrontEnd]:
     """Three servers. Its tests are ``alone``, and so in one process."""
     lab = InstalledLab(tmp_path_factory.mktemp("front-end"), package)
+    try:
+        yield FrontEnd(lab)
+    finally:
+        lab.end()
+
+
+@pytest.fixture
+def former_front_end(tmp_path: Path, package: Path) -> Iterator[FrontEnd]:
+    """Three servers of the former release, which is `/mnt/1.deb`. `/mnt/2.deb` is this one."""
+    shared = tmp_path / "packages"
+    shared.mkdir()
+    (shared / "1.deb").write_bytes(former.package().read_bytes())
+    (shared / "2.deb").hardlink_to(package / "1.deb")
+    lab = InstalledLab(tmp_path, shared)
     try:
         yield FrontEnd(lab)
     finally:

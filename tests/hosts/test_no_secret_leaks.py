@@ -78,6 +78,13 @@ def with_bootstrap(first: Server, second: Server) -> RecoveryKey:
     return RecoveryKey.read(first.root / "var/recovery.key")
 
 
+def with_setup(first: Server, second: Server) -> RecoveryKey:
+    first.start()
+    second.shell(JOIN.findall(first.shell("oned invite"))[0])
+    second.start()
+    return leaks.derived_key(first.root / ONE_KEY)
+
+
 def with_the_guide(first: Server, second: Server) -> RecoveryKey:
     """Take the steps of OpenNebula's guide, as ``test_ha_guide`` does. Files go by SSH there."""
 
@@ -112,7 +119,7 @@ def lab(lab: Lab, tmp_path: Path) -> Iterator[Lab]:
         own.end()
 
 
-@pytest.mark.parametrize("make", [with_bootstrap, with_the_guide])
+@pytest.mark.parametrize("make", [with_bootstrap, with_setup, with_the_guide])
 def test_a_zone_of_machines(
     lab: Lab, tmp_path: Path, make: Callable[[Server, Server], RecoveryKey]
 ) -> None:

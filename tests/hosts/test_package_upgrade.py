@@ -2,15 +2,13 @@
 
 import re
 import time
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from oned import __version__
 from tests.hosts import former
 from tests.hosts.front_end import PAUSE_SECONDS, SERVERS, FrontEnd
-from tests.hosts.installed import Computer, InstalledLab
+from tests.hosts.installed import Computer
 from tests.hosts.lab import wait_until
 from tests.hosts.writers import Writer
 
@@ -23,17 +21,8 @@ print(urlopen("http://127.0.0.1:2633/console/").read())'"""
 
 
 @pytest.fixture
-def front_end(tmp_path: Path, package: Path) -> Iterator[FrontEnd]:
-    """Three servers of the former release, which is `/mnt/1.deb`. `/mnt/2.deb` is this one."""
-    shared = tmp_path / "packages"
-    shared.mkdir()
-    (shared / "1.deb").write_bytes(former.package().read_bytes())
-    (shared / "2.deb").hardlink_to(package / "1.deb")
-    lab = InstalledLab(tmp_path, shared)
-    try:
-        yield FrontEnd(lab)
-    finally:
-        lab.end()
+def front_end(former_front_end: FrontEnd) -> FrontEnd:
+    return former_front_end
 
 
 def still_works_as(server: Computer, version: str) -> None:

@@ -240,7 +240,7 @@ SERVERS = (
         "packages",
         "the `.deb` on Debian 11 to 13, the `.rpm` under `rpm`, and the upgrade of a zone from "
         "the former release's package",
-        files("tests/hosts", "packages package_upgrade"),
+        files("tests/hosts", "packages package_upgrade upgrade_of_an_unprotected_zone"),
         needs=("network tools", "ShellCheck", "Debian 11 to 13", "former package"),
         workers_per_cpu=0,
         inputs=(*ZONE, "cli", "packaging"),
