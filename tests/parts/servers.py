@@ -64,7 +64,6 @@ SERVERS = (
             *files("tests/oned/processes", "backup_verified usage_survives"),
             *files("tests/oned/processes", "protection_of_copies protection_by_itself"),
             "tests/oned/server/enrolment/test_interruptions.py",
-            "tests/oned/processes/test_switch_to_https.py",
             "tests/oned/server/enrolment/test_machines_join.py",
             "tests/operator/convergence/test_fixture_interruption.py",
             "tests/operator/convergence/test_vm_interruption.py",

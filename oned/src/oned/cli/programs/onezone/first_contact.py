@@ -14,7 +14,7 @@ import socket
 import ssl
 import time
 import xmlrpc.client
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -133,11 +133,14 @@ def hides_own_certificate(endpoint: str, bundle: str) -> bool:
 
     That is the zone's public one, if it covers the endpoint's name.
     """
-    url = urlsplit(endpoint)
+    connection = http.client.HTTPSConnection(
+        urlsplit(endpoint).netloc, timeout=TIMEOUT_SECONDS, context=authorities.context_of(bundle)
+    )
     try:
-        with socket.create_connection((url.hostname, url.port or 443), TIMEOUT_SECONDS) as plain:
-            authorities.context_of(bundle).wrap_socket(plain, server_hostname=url.hostname).close()
-    except OSError as error:
+        with closing(connection):
+            connection.request("GET", AUTHORITIES_PATH)
+            connection.getresponse().read(ANSWER_BYTES)
+    except (OSError, http.client.HTTPException) as error:
         return isinstance(error, ssl.SSLCertVerificationError)
     return False
 
