@@ -25,6 +25,7 @@ from tests.namespaces import Api, Refused, inside
 SECONDS = 60
 EVENTS_PORT = 2101
 _SO_RCVBUFFORCE = 33
+_ARPHRD_LOOPBACK = 772
 _LAYERS = 3
 
 
@@ -53,9 +54,10 @@ def search(data: bytes, wanted: Mapping[str, str]) -> set[str]:
 
 
 class Capture:
-    """Records the frames on all interfaces of some network namespaces, until ``close``."""
+    """Records the frames on the interfaces of some network namespaces, until ``close``."""
 
-    def __init__(self, *networks: Path) -> None:
+    def __init__(self, *networks: Path, with_loopback: bool = True) -> None:
+        self._with_loopback = with_loopback
         self._frames: list[bytes] = []
         self._closing = threading.Event()
         self._threads = []
@@ -73,7 +75,9 @@ class Capture:
         with tap:
             while not self._closing.is_set():
                 with suppress(TimeoutError):
-                    self._frames.append(tap.recv(1 << 18))
+                    frame, (*_, hardware, _address) = tap.recvfrom(1 << 18)
+                    if self._with_loopback or hardware != _ARPHRD_LOOPBACK:
+                        self._frames.append(frame)
 
     def content(self) -> bytes:
         """Return the frames so far. Virtual interfaces do not split a short message."""

@@ -1,4 +1,4 @@
-"""OpenNebula's FireEdge in the operator's pods, behind Traefik, with the production profile.
+"""OpenNebula's FireEdge in the operator's pods, behind Traefik.
 
 ``FIREEDGE_DIR`` names the directory ``src/fireedge`` of OpenNebula's source. Only its server has to
 be built. It must be later than 7.4.0, which runs ``onevm save`` without the user's credentials.

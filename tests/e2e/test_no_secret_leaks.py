@@ -60,7 +60,8 @@ def test_a_plain_onezone(namespace: str, tmp_path: Path) -> None:
             onezone(zone, "download", "zone", tmp_path / "zone.bck", seconds=timeouts.ZONE_READY)
             return (tmp_path / "zone.bck").read_bytes()
 
-        with closing(leaks.Capture(*networks)) as capture:
+        # A backup is verified with a temporary server, which is called on the pod's loopback.
+        with closing(leaks.Capture(*networks, with_loopback=False)) as capture:
             leaks.assert_nothing_leaks(
                 leaks.Zone(
                     follower,
