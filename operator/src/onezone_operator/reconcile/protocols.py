@@ -74,7 +74,7 @@ def choose_stage(zone: OneZone, observed: ObservedZone, now: datetime) -> Stage:
         is_free = current == _HTTPS or is_stopped(observed) or changes_image(zone, observed)
         stage = Stage(_HTTPS if is_free else _ENDED)
     elif has_risen:
-        # Whoever let it rise, plain HTTP has ended. ENDPOINT is read only before the last stage.
+        # At that level, plain HTTP has ended. ENDPOINT is read only before the last stage.
         is_done = current == _MOVED and not any(_unmoved_endpoint(zone, observed, diagnosis))
         stage = Stage(_ENDED if is_done and "HTTP" not in present else _MOVED)
     elif is_left_behind(zone, observed):

@@ -30,7 +30,7 @@ class Database(Enum):
 
     NONE = auto()
     GONE = auto()
-    """There was a database, which is lost or was put aside."""
+    """There was a database, which is lost or was renamed."""
     UNREADABLE = auto()
     UNUSED = auto()
     """A zone was created or rebuilt in it, and no server has run on it since."""
