@@ -15,6 +15,7 @@ from oned.model.access.callers import Caller
 from oned.model.calls.failures import Failure
 from oned.model.pools.objects import MODELS
 from oned.model.tables import attributes
+from oned.resources.networks import Network
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 
 ANA = Caller(2, 1, "ana", "users", frozenset({1}), umask=0o177)
@@ -197,6 +198,14 @@ def test_holds_and_reservations_keep_their_addresses(imported, cloud):
     zone.call("vn.delete", mine)
     assert len(leases(zone, 0)) == 2
     assert zone.texts("user", cloud.ana, "NETWORK_QUOTA/NETWORK/LEASES_USED") == ["1"]
+
+
+def test_only_networks_with_vms_keep_former_defaults(imported, cloud):
+    unused = cloud.network("unused", ip="10.9.0.1", size=2)
+    cloud.vm("web", nics=[0])
+    database = imported(cloud).database
+    kept = [Network.load(database, oid).template.get("FORMER_DEFAULTS") for oid in (0, unused)]
+    assert ["SPOOFING" in names for names in kept] == [True, False]
 
 
 def test_a_floating_address_stays_until_its_router_and_vms_are_gone(imported, cloud):

@@ -102,7 +102,7 @@ def test_the_key_of_a_users_guests_is_kept_whoever_updates(zone, caller):
     ("kind", "name"), [(kind, name) for kind, names in guards.GENERATED.items() for name in names]
 )
 def test_only_an_explicit_update_removes_what_the_zone_has_generated(zone, kind, name):
-    noun, model = kind.name.lower(), MODELS[kind]
+    noun, model = {"NET": "vn"}.get(kind.name, kind.name.lower()), MODELS[kind]
     if noun == "vrouter":
         zone(ONEADMIN, "one.vrouter.allocate", TemplateArgument.parse("NAME=router"))
     oid = OBJECTS.get(noun, (model, 0))[1]
@@ -110,7 +110,8 @@ def test_only_an_explicit_update_removes_what_the_zone_has_generated(zone, kind,
     with zone.draft() as draft:
         draft.edit(model, oid).template.set(name, value)
     for text, is_kept in (("NOTE=a", True), (f'{name}=""', False), ("NOTE=b", False)):
-        zone(ONEADMIN, f"one.{noun}.update", oid, TemplateArgument.parse(text), REPLACE)
+        new = TemplateArgument.parse(f"{text} VN_MAD=bridge")
+        zone(ONEADMIN, f"one.{noun}.update", oid, new, REPLACE)
         assert (model.load(zone, oid).template.get(name) == value) == is_kept
 
 

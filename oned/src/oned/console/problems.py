@@ -5,6 +5,7 @@ one object, such as a VM, with its problem.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain, groupby
 from typing import Any
 
 from oned.console import messages
@@ -26,6 +27,7 @@ _PAGES = {
     "image": "images",
     "vnet": "networks",
     "backupjob": "backupjobs",
+    "secgroup": "secgroups",
 }
 _FILTERS = {
     problems.HOST_DOWN: "?group=error",
@@ -86,7 +88,9 @@ async def of_objects(
     """
     names = Names(viewer)
     items = []
-    for objects in affected.values():
+    every = chain.from_iterable(affected.values())
+    for _, group in groupby(every, key=lambda entry: (entry.problem.name, entry.noun)):
+        objects = list(group)
         first = objects[0]
         page = _PAGES.get(first.noun, "")
         if first.oid == ALL_HOSTS:

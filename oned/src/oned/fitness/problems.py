@@ -679,6 +679,15 @@ IMAGE_ERROR = Problem(
     "Delete the image, and create it again.",
 )
 
+FORMER_DEFAULTS = Problem(
+    "former_defaults",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "A network or security group keeps an unsafe default from before an upgrade or import",
+    f"Check that its guests do not depend on it ({cite('networks#former-defaults')}). Then end it:"
+    " echo 'FORMER_DEFAULTS=\"\"' | onevnet update ID --append, or the same with onesecgroup.",
+)
+
 _RUNBOOKS = {impairments.DATABASE.name: "OneZoneDatabaseTrouble"}
 
 ALL: dict[str, Problem] = {

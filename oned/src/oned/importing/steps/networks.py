@@ -7,7 +7,7 @@ from oned.importing.bodies import Element
 from oned.importing.steps import hosts
 from oned.importing.steps.leases import Leases
 from oned.importing.workspace import Workspace
-from oned.model.common import checks
+from oned.model.common import checks, former_defaults
 from oned.resources.networks import attributes, filtering, links, ranges, reservations, vlan_ids
 from oned.resources.networks.drivers import OVS_FILTERING
 from oned.resources.networks.model import RESERVATIONS, Network
@@ -122,7 +122,11 @@ def _note_lost_filters(space: Workspace, network: Network) -> None:
 
 
 def store(space: Workspace) -> None:
-    """Write the networks, with their VLAN IDs and the parent of each reservation."""
+    """Write the networks, with their VLAN IDs and the parent of each reservation.
+
+    Networks and security groups get the former defaults that their VMs need, so those must be
+    stored already.
+    """
     for network in space.held(Network).values():
         with space.reading(Network.KIND.root, network.oid):
             draft = space.draft()
@@ -133,4 +137,9 @@ def store(space: Workspace) -> None:
                 [checks.given(vlans)] if network.read_only else links.by_range(network).values()
             )
             vlan_ids.claim(draft, network, vlan_links)
+            former_defaults.write(draft.call, network)
             space.store(network, draft)
+    for group in space.held(SecurityGroup).values():
+        draft = space.draft()
+        if former_defaults.write(draft.call, group):
+            space.store(group, draft)

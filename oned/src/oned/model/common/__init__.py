@@ -10,6 +10,7 @@ verbs          info, lists, update, rename and delete; ``ownership`` has chmod, 
 lists          selects the objects of a list; ``joins`` adds ID sets to their XML
 checks         validates templates; ``restrictions`` compares restricted attributes
 guards         keeps the protective attributes that an update omits
+former_defaults  keeps an unsafe default for the stored objects that depend on it
 sealing        encrypts and decrypts secret attributes
 references     resolves the objects that a template names; ``dangling`` warns of unusable ones
 acting         creates objects for other users; ``authorship`` tracks who wrote privileged values

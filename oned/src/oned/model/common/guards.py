@@ -21,7 +21,7 @@ from oned.model.accounts import preferences
 from oned.model.accounts import second_factors as factors
 from oned.model.accounts.disclosure import MASK, TOKEN_PASSWORD
 from oned.model.calls.call import Call
-from oned.model.common import restrictions
+from oned.model.common import former_defaults, restrictions
 from oned.template import Template, Vector, types
 
 
@@ -241,6 +241,8 @@ GENERATED: Mapping[ObjectType, tuple[str, ...]] = {
     ObjectType.GROUP: ("ADOPTED",),
     ObjectType.ZONE: ("ENDPOINT",),
     ObjectType.VROUTER: ("TEMPLATE_ID",),
+    ObjectType.NET: (former_defaults.ATTRIBUTE,),
+    ObjectType.SECGROUP: (former_defaults.ATTRIBUTE,),
     ObjectType.IMAGE: (
         *("SAVED_VM_ID", "SAVED_DISK_ID", "SAVED_IMAGE_ID", "FROM_BACKUP_DS"),
         *("FROM_APP", "FROM_APP_NAME", "FROM_APP_MD5"),

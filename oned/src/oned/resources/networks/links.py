@@ -10,7 +10,7 @@ from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported, unauthorized
-from oned.model.common import checks
+from oned.model.common import checks, former_defaults
 from oned.resources.networks import (
     attributes,
     bandwidth,
@@ -119,7 +119,7 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
         check_mtu(call, shared, [*before.values(), *offered])
     _warn(network, links)
     if former:
-        _update_vms(draft, network, before, links)
+        _update_vms(draft, network, former, before, links)
     vlan_ids.claim(draft, network, links.values())
 
 
@@ -272,12 +272,16 @@ def _warn(network: Network, links: Mapping[int, Link]) -> None:
 
 
 def _update_vms(
-    draft: Draft, network: Network, before: Mapping[int, Link], after: Mapping[int, Link]
+    draft: Draft,
+    network: Network,
+    former: Network,
+    before: Mapping[int, Link],
+    after: Mapping[int, Link],
 ) -> None:
     """Mark the network's VMs as outdated if a setting has changed that applies to existing NICs.
 
-    ``before`` and ``after`` are the links by range ID. Refuses a change to an incompatible driver
-    while the network has VMs.
+    ``former`` is the stored network, and ``before`` and ``after`` are the links by range ID.
+    Refuses a change to an incompatible driver while the network has VMs.
     """
     pairs = [(before[key], after[key]) for key in after if key in before]
     for old, new in pairs:
@@ -290,6 +294,7 @@ def _update_vms(
                 )
             break
     keys = (*LIVE, *BANDWIDTH_LIMITS)
-    if any(old.get(key) != new.get(key) for old, new in pairs for key in keys):
+    is_relinked = any(old.get(key) != new.get(key) for old, new in pairs for key in keys)
+    if is_relinked or former_defaults.kept(former) != former_defaults.kept(network):
         first_links.record(draft, network, before)
         updates.begin(draft, network)

@@ -11,7 +11,7 @@ from oned.model.calls.draft import UPDATED, Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, sealing, verbs
+from oned.model.common import checks, footprint, former_defaults, sealing, verbs
 from oned.model.common.resource import Resource
 from oned.resources import clusters
 from oned.resources.networks import (
@@ -23,6 +23,7 @@ from oned.resources.networks import (
     links,
     overlaps,
     reservations,
+    spoofing,  # noqa: F401
     updates,
     views,
     vlan_ids,
@@ -166,6 +167,7 @@ def set_up(
     new.remove("NAME")
     new.remove("AR")
     checks.accept(attributes.NETWORK, new)
+    former_defaults.check(call, network, Template())
     new.set("SECURITY_GROUPS", filtering.listed({0, *filtering.group_ids(new)}))
     for cluster_id in cluster_ids:
         clusters.join(draft, network, cluster_id)

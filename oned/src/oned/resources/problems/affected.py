@@ -1,6 +1,7 @@
 """An object that has a standing problem, and the summary of all such objects."""
 
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 from oned.fitness.impairments import NAMES_SHOWN, Finding, Severity
@@ -9,7 +10,7 @@ from oned.fitness.problems import Problem
 ALL_HOSTS = -1
 """The object ID of a problem that concerns all hosts together."""
 
-_WORDS = {"vm": "VM", "vnet": "Network", "backupjob": "Backup job"}
+_WORDS = {"vm": "VM", "vnet": "Network", "backupjob": "Backup job", "secgroup": "Security group"}
 
 
 class Affected(NamedTuple):
@@ -37,12 +38,16 @@ def summarize(objects: Sequence[Affected]) -> Finding:
     The severity is lowered to a notice if the problem is expected for all of them.
     """
     first, *others = sorted(objects, key=lambda affected: affected.is_expected)
-    if first.oid == ALL_HOSTS:
-        text = f"The hosts {first.text}"
-    else:
-        text = f"{_WORDS.get(first.noun, first.noun.capitalize())} {first.oid} {first.text}"
+    text = f"{'The hosts' if first.oid == ALL_HOSTS else _named(first)} {first.text}"
     if others:
-        text += f". Also affected: {', '.join(str(other.oid) for other in others[:NAMES_SHOWN])}"
+        shown = pairwise([first, *others[:NAMES_SHOWN]])
+        names = (str(it.oid) if it.noun == before.noun else _named(it) for before, it in shown)
+        text += f". Also affected: {', '.join(names)}"
     if len(others) > NAMES_SHOWN:
         text += f" and {len(others) - NAMES_SHOWN:,} more"
     return first.problem.found(text, severity=Severity.NOTICE if first.is_expected else None)
+
+
+def _named(affected: Affected) -> str:
+    """Return an object's type and ID, such as "Network 3"."""
+    return f"{_WORDS.get(affected.noun, affected.noun.capitalize())} {affected.oid}"

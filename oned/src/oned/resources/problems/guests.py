@@ -4,6 +4,8 @@ from collections.abc import Iterator
 
 from oned.fitness import problems
 from oned.model.calls.call import Call
+from oned.model.common import former_defaults
+from oned.model.pools.objects import PoolObject
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.vm_states import State
 from oned.resources.images import model as images
@@ -88,6 +90,17 @@ def of_image(_call: Call, body: str) -> Iterator[Affected]:
         image = images.Image.parse(body)
         cause = image.template.get("ERROR")[:CAUSE_LENGTH]
         yield Affected(problems.IMAGE_ERROR, "image", image.oid, "cannot be used", cause)
+
+
+def of_former_defaults(
+    model: type[PoolObject], noun: str, _call: Call, body: str
+) -> Iterator[Affected]:
+    """Yield a problem if a network or security group lists former defaults."""
+    found = model.parse(body)
+    if kept := former_defaults.kept(found):
+        text = f"keeps unsafe defaults: {', '.join(default.name for default in kept)}"
+        cause = " ".join(default.effect for default in kept)
+        yield Affected(problems.FORMER_DEFAULTS, noun, found.oid, text, cause)
 
 
 def of_network(call: Call, body: str) -> Iterator[Affected]:

@@ -6,6 +6,7 @@ data of a host or datastore, which can only be checked together.
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 
 from oned.fitness import problems
 from oned.model.calls.call import Call
@@ -19,7 +20,7 @@ from oned.resources.networks.lease_rows import LEASES
 from oned.resources.networks.model import Network
 from oned.resources.problems import guests, hardware
 from oned.resources.problems.affected import Affected
-from oned.resources.secgroups.model import ERRORS
+from oned.resources.secgroups.model import ERRORS, SecurityGroup
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups.rows import FAILURES
 from oned.resources.vms.model import Vm
@@ -74,6 +75,8 @@ ALL = (
     Source(Host.KIND, hardware.of_firewall, {ERRORS.name: "host_id"}, _UNFILTERED),
     Source(Datastore.KIND, hardware.read_datastore),
     Source(Network.KIND, guests.of_network, {LEASES.name: "network_id"}),
+    Source(Network.KIND, partial(guests.of_former_defaults, Network, "vnet")),
+    Source(SecurityGroup.KIND, partial(guests.of_former_defaults, SecurityGroup, "secgroup")),
     Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),
     Source(images.Image.KIND, guests.of_image),
     Source(Vm.KIND, guests.of_vm_state, suspects=_FAILED_OR_PENDING),
@@ -85,13 +88,13 @@ def conclude(facts: list[Fact]) -> dict[str, list[Affected]]:
     """Check the hosts and datastores in ``facts``, and group all affected objects by problem.
 
     The keys are the names of the problems that occur, in their declared order. Each list is sorted
-    by ID.
+    by type and ID.
     """
     hosts = [fact for fact in facts if isinstance(fact, hardware.HostFacts)]
     stores = [fact for fact in facts if isinstance(fact, Datastore)]
     objects = [fact for fact in facts if isinstance(fact, Affected)]
     objects += hardware.judge(hosts, stores)
     by_problem: dict[str, list[Affected]] = {name: [] for name in problems.ALL}
-    for affected in sorted(objects, key=lambda affected: affected.oid):
+    for affected in sorted(objects, key=lambda affected: (affected.noun, affected.oid)):
         by_problem[affected.problem.name].append(affected)
     return {name: group for name, group in by_problem.items() if group}

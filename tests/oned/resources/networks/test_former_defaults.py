@@ -1,0 +1,81 @@
+"""An upgrade cuts no guest's traffic, and one update ends what it has kept."""
+
+from contextlib import closing
+
+import pytest
+
+from oned.model.calls.failures import Failure
+from oned.model.tables import levels
+from oned.model.tables.levels import Level
+from oned.resources.catalogue import DATA_MIGRATIONS
+from oned.resources.networks import Network
+from oned.resources.networks.spoofing import SPOOFING
+from oned.resources.problems import guests
+from oned.storage import bootstrap
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
+from tests.oned.resources.support.network_zone import NIC, Networks, parse
+
+LEASING = "VN_MAD=fw AR=[TYPE=IP4, IP=192.0.2.1, SIZE=9]"
+END = 'FORMER_DEFAULTS=""'
+
+
+class Upgraded(Networks):
+    def raise_level(self):
+        self.write(bootstrap.raised(self, Level.SAFE_DEFAULTS).statements)
+
+    def kept(self, oid=1):
+        return "".join(self.shown("TEMPLATE/FORMER_DEFAULTS", "vn", oid))
+
+    def may_spoof(self, oid):
+        return SPOOFING.applies(new_call(self, ONEADMIN), Network.load(self, oid))
+
+
+@pytest.fixture
+def zone():
+    """Alice's VM runs on network 1, and network 2 is unused."""
+    with closing(Upgraded()) as made:
+        made.write(levels.reached(Level.MAINTENANCE))
+        for name in "ab":
+            made.admin("vn.chown", made.network(f"NAME={name} {LEASING}"), ALICE.uid, -1)
+        made.start(NIC)
+        yield made
+
+
+def test_a_network_has_the_former_default_until_the_migration_finds_it_unused(zone):
+    seen = [(zone.may_spoof(1), zone.may_spoof(2))]
+    zone.raise_level()
+    for _ in range(3):
+        seen.append((zone.may_spoof(1), zone.may_spoof(2)))
+        zone.decide(DATA_MIGRATIONS["former-defaults-vnet"].advance, 1)
+    assert seen == [(True, True)] * 4
+    assert (zone.may_spoof(1), zone.may_spoof(2)) == (True, False)
+    assert (zone.kept(1), zone.kept(2)) == ("SPOOFING", "")
+
+
+def test_the_problem_lasts_until_an_update_names_the_attribute(zone):
+    def listed():
+        body = zone.rows("SELECT body FROM network_pool WHERE oid = 1")[0][0]
+        return [it.text for it in guests.of_former_defaults(Network, "vnet", None, body)]
+
+    zone.raise_level()
+    zone.migrate()
+    zone.admin("vn.update", 1, parse("VN_MAD=fw"), 0)
+    assert listed() == ["keeps unsafe defaults: SPOOFING"]
+    zone.update(END, caller=ALICE)
+    assert not listed()
+    assert zone.progress() == "1 OUTDATED"
+
+
+def test_only_administrators_bring_a_former_default_back(zone):
+    zone.raise_level()
+    zone.migrate()
+    with pytest.raises(Failure, match="Only group oneadmin may add to FORMER_DEFAULTS"):
+        zone.update("FORMER_DEFAULTS=spoofing", 2, ALICE)
+    template = zone.admin("vntemplate.allocate", parse("NAME=t VN_MAD=fw"))
+    zone.admin("vntemplate.chown", template, ALICE.uid, -1)
+    with pytest.raises(Failure, match="Only group oneadmin may add to FORMER_DEFAULTS"):
+        zone(ALICE, "one.vntemplate.instantiate", template, "n", parse("FORMER_DEFAULTS=SPOOFING"))
+    with pytest.raises(Failure, match=r"must be a list of .*SPOOFING"):
+        zone.update("FORMER_DEFAULTS=SPOOF", 2)
+    zone.update("FORMER_DEFAULTS=spoofing", 2)
+    assert zone.may_spoof(2)
