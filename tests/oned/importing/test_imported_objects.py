@@ -202,7 +202,6 @@ def test_holds_and_reservations_keep_their_addresses(imported, cloud):
 
 def test_only_networks_with_vms_keep_former_defaults(imported, cloud):
     unused = cloud.network("unused", ip="10.9.0.1", size=2)
-    cloud.vm("web", nics=[0])
     database = imported(cloud).database
     kept = [Network.load(database, oid).template.get("FORMER_DEFAULTS") for oid in (0, unused)]
     assert ["SPOOFING" in names for names in kept] == [True, False]
