@@ -50,7 +50,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
 def adapted(text: str, shell: dict[str, str], folder: Path) -> str:
     """Addresses and folders of the example become those of the test; there is no bucket."""
     replaced = {
-        "http://192.0.2.11:2633/RPC2": shell["ONE_XMLRPC"],
+        "https://192.0.2.11:2633/RPC2": shell["ONE_XMLRPC"],
         "http://localhost:2636": shell["ADMIN"],
         "/var/lib/one/.one/one_auth": shell["ONE_AUTH"],
         "/var/lib/one/.one/one_key": str(Path(shell["ONE_AUTH"]).with_name("one_key")),
@@ -59,6 +59,7 @@ def adapted(text: str, shell: dict[str, str], folder: Path) -> str:
     }
     for example, own in replaced.items():
         text = text.replace(example, own)
+    assert "://192.0.2." not in text, "the test would call an address of the example"
     return "".join(line for line in text.splitlines(keepends=True) if "s3://" not in line)
 
 
