@@ -214,8 +214,8 @@ SERVERS = (
     Part(
         "clients",
         "Ansible's modules and `pyone` against real servers with dummy hosts; "
-        "[OneFlow](../how-to/sunstone.md#install-the-programs) if `ONEFLOW_DIR` is set; Terraform if "
-        "`TERRAFORM_PROVIDER_DIR` holds `terraform-provider-opennebula`",
+        "[OneFlow](../how-to/sunstone.md#install-the-programs) if `ONEFLOW_DIR` is set; "
+        "Terraform if `TERRAFORM_PROVIDER_DIR` holds `terraform-provider-opennebula`",
         ("tests/clients/",),
         needs=("network tools", "Ansible"),
         workers_per_cpu=1,
