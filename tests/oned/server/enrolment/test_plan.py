@@ -1,4 +1,4 @@
-"""What ``setup``, ``bootstrap`` and ``join`` decide from the state of a machine."""
+"""What ``setup``, ``bootstrap``, ``join`` and ``restore`` decide from the state of a machine."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -6,10 +6,11 @@ from pathlib import Path
 import pytest
 
 from oned.base.errors import JoinError
-from oned.config import SOLO
+from oned.config import SOLO, load_environment, parse_config
 from oned.server.enrolment import plan
-from oned.server.enrolment.machine import Database, Machine
+from oned.server.enrolment.machine import Database, Machine, observe
 from oned.server.enrolment.plan import UPKEEP, Step
+from oned.server.sealing.layout import Layout
 
 EMPTY = Machine()
 CERTIFY = (Step.AUTHORITY, Step.CERTIFICATE)
@@ -100,3 +101,38 @@ def test_join_gives_a_database_up_only_by_force(zone, name, history, cause):
 def test_a_member_that_joins_again_keeps_its_database_and_the_ca():
     steps = plan.join(FIRST, "z", name="a", history="", force=False)
     assert steps == (Step.ADMISSION, Step.FILES, Step.REGISTER)
+
+
+@pytest.mark.parametrize(
+    ("machine", "brings_authority", "has_recovery_key", "steps"),
+    [
+        (EMPTY, False, False, (Step.RESTORE_WITH_NEW_AUTHORITY,)),
+        (EMPTY, False, True, (Step.RESTORE_WITH_NEW_AUTHORITY,)),
+        (EMPTY, True, True, (Step.RESTORE, Step.RECOVER_AUTHORITY)),
+        (replace(FIRST, issues=False), False, True, (Step.RESTORE, Step.RECOVER_AUTHORITY)),
+        (replace(FIRST, issues=False), False, False, (Step.RESTORE,)),
+        (FIRST, True, True, (Step.RESTORE,)),
+        (Machine(server_id=SOLO), False, False, (Step.RESTORE,)),
+    ],
+)
+def test_a_restore_says_where_the_ca_comes_from(machine, brings_authority, has_recovery_key, steps):
+    assert plan.restore(
+        machine,
+        is_rebuilt=False,
+        keeps_servers=False,
+        brings_authority=brings_authority,
+        has_recovery_key=has_recovery_key,
+    ) == (*steps, *UPKEEP)
+
+
+def test_only_a_backup_counts_as_one_and_no_note_beside_the_database_is_observed(tmp_path):
+    environ = {"ONE_LOCATION": str(tmp_path)}
+    config = parse_config("", path=tmp_path / "etc/oned.conf", environ=environ)
+    layout = Layout(config, load_environment(config, environ))
+    (tmp_path / "var/backups").mkdir(parents=True)
+    empty = observe(layout, environ, has_unit=True)
+    for name in ("nightly-backup.deadline", "founding", "one.db.home"):
+        (tmp_path / "var" / name).touch()
+    assert observe(layout, environ, has_unit=True) == empty
+    (tmp_path / "var/backups/one-20270101T000000Z-zone.bck").touch()
+    assert (empty.has_backup, observe(layout, environ, has_unit=True).has_backup) == (False, True)

@@ -177,7 +177,8 @@ def test_a_survivor_gets_the_lost_ca_with_the_key(first, machine, tmp_path):
     survivor.stop()
     shutil.copytree(survivor.var, tmp_path / "var")
     recover = ("onedb", "recover", "--confirm")
-    assert "the zone's CA is not in" in survivor.succeeds(*recover)
+    said = survivor.succeeds(*recover)
+    assert ("the zone's CA is not in" in said, "restore the zone's CA" in said) == (True, False)
     shutil.rmtree(survivor.var)
     shutil.copytree(tmp_path / "var", survivor.var)
 
@@ -312,3 +313,13 @@ def test_one_auth_of_the_caller_is_not_mistaken_for_the_servers(first, machine, 
     del new.environment["ONE_AUTH"]
     assert "ONE_AUTH" not in new.succeeds(*restore, "--force")
     assert (new.var / ".one/one_key").read_bytes() == zone_key
+
+
+def test_a_restore_with_only_one_key_announces_the_new_ca(first, machine, tmp_path):
+    file, new = tmp_path / "zone.bck", machine("new")
+    first.succeeds("onedb", "backup", file)
+    first.stop()
+    said = new.succeeds("onedb", "restore", file, "--recovery-key", first.var / ".one/one_key")
+    assert "- rebuild the zone on this server, with a new CA" in said
+    assert "restore the zone's CA" not in said
+    assert (new.etc / "ca/ca.key").read_bytes() != (first.etc / "ca/ca.key").read_bytes()

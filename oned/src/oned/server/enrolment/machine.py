@@ -17,7 +17,6 @@ from oned.raft.types import ServerId
 from oned.server import forced_bootstrap, identity
 from oned.server.enrolment.joining import issuing_zone
 from oned.server.installation.settings import floating_of
-from oned.server.probes.backups import NIGHTLY_FILE
 from oned.server.sealing import deposits
 from oned.server.sealing.layout import Layout
 from oned.storage import durability_note
@@ -57,6 +56,7 @@ class Machine:
         remains: the files that only a server of a zone has.
         has_sealing_key: backups are sealed for a recovery key.
         has_deposit: root's files are encrypted for the backups.
+        has_backup: the package's nightly job has stored one.
     """
 
     path: Path = Path("one.db")
@@ -90,6 +90,7 @@ def observe(layout: Layout, environ: Mapping[str, str], *, has_unit: bool = Fals
     sealing_key = layout.etc / keys.FOLDER / keys.SEALING_KEY
     api = config.api_tls.certificate
     remains = (authority_key, *certificates, sealing_key, *([api] if issuing_zone(api) else []))
+    nightly = Path(environ.get("ONE_BACKUPS") or var / "backups")
     authority = ""
     with suppress(PeerError):
         authority = pki.zone_of(load_certificate(authority_key.with_suffix(".crt")))
@@ -107,7 +108,7 @@ def observe(layout: Layout, environ: Mapping[str, str], *, has_unit: bool = Fals
         remains=tuple(filter(os.path.lexists, remains)),
         has_sealing_key=sealing_key.exists(),
         has_deposit=sealing_key.with_name(deposits.ROOTS_FILES).exists(),
-        has_backup=(var / NIGHTLY_FILE).exists(),
+        has_backup=has_unit and any(nightly.glob("one-*.bck")),  # A hung mount must stop no start.
     )
     try:
         return _with_database(machine, environ.get("ONED_SERVER_NAME", ""))

@@ -31,6 +31,7 @@ class Step(Enum):
     FILES = "install the zone's settings, keys and hook scripts"
     REGISTER = "add this server to the zone"
     RESTORE = "rebuild the zone on this server"
+    RESTORE_WITH_NEW_AUTHORITY = "rebuild the zone on this server, with a new CA"
     RECOVER_AUTHORITY = "restore the zone's CA"
     START = "start the server"
     RECOVERY_KEY = "seal the backups for a recovery key"
@@ -149,15 +150,28 @@ def join(
     return _chosen(steps)
 
 
-def restore(machine: Machine, *, is_rebuilt: bool, keeps_servers: bool) -> Plan:
+def restore(
+    machine: Machine,
+    *,
+    is_rebuilt: bool,
+    keeps_servers: bool,
+    brings_authority: bool,
+    has_recovery_key: bool,
+) -> Plan:
     """Return the steps that bring a zone back on the machine.
 
     ``is_rebuilt`` says that an interrupted restore has already put the database in place.
+    A missing CA comes from a backup that ``brings_authority``, or from a server's sealed copy,
+    which needs the recovery key. A machine that has no certificate either gets a new CA.
     """
+    lacks_authority = not (machine.issues or machine.server_id == SOLO)
+    is_server = bool(machine.certificates - {"ca"})
+    needs_new = lacks_authority and not (brings_authority or is_server)
+    recovers = brings_authority or (is_server and has_recovery_key)
     steps = {
         Step.STOP: machine.has_unit,
-        Step.RESTORE: not is_rebuilt,
-        Step.RECOVER_AUTHORITY: not (keeps_servers or machine.issues or machine.server_id == SOLO),
+        Step.RESTORE_WITH_NEW_AUTHORITY if needs_new else Step.RESTORE: not is_rebuilt,
+        Step.RECOVER_AUTHORITY: lacks_authority and recovers and not keeps_servers,
         Step.RENEW: True,
         Step.DEPOSIT: True,
         Step.START: machine.has_unit,

@@ -29,7 +29,7 @@ from oned.server.sealing.layout import VARIABLES, Layout
 from oned.server.sealing.replacements import Replacements, content_of
 from oned.storage.inspection import frozen
 from oned.storage.sealed.backups import Manifest
-from oned.storage.sealed.keys import KeyMissing, Keyring
+from oned.storage.sealed.keys import Keyring
 from oned.storage.store import Store
 
 
@@ -166,23 +166,16 @@ class FirstServer:
         )
 
     def take_authority(self, keyring: Keyring) -> None:
-        """If the zone's CA is not here, restore it from this server's sealed copy. Add a note."""
+        """Restore the zone's CA from this server's sealed copy, unless the backup had it."""
         machine = self.machine()
         folder = machine.folders["ca"]
-        if machine.config.federation.solo or os.path.lexists(folder / pki.AUTHORITY_KEY):
-            return
         try:
-            lost_authority.recover(machine, keyring.recovery_key("its copy"))
-        except KeyMissing:
-            note = (
-                f"Warning: the zone's CA is not in {folder}, and new machines need it to join. With"
-                " the recovery key, 'oned invite --recovery-key FILE' restores it."
-            )
+            if _lacks_authority(machine):
+                lost_authority.recover(machine, keyring.recovery_key("its copy"))
         except OnedError as error:
-            note = f"Warning: the zone's CA is not in {folder}, and cannot be restored: {error}."
+            self._notes.append(f"The zone's CA cannot be restored: {error}.")
         else:
-            note = f"This server now has the zone's CA, in {folder}."
-        self._notes.append(note)
+            self._notes.append(f"This server now has the zone's CA, in {folder}.")
 
     def notes(self, database: Path) -> list[str]:
         """Return what the user must know about the restored server, whose database is in place."""
@@ -190,6 +183,11 @@ class FirstServer:
         notes = self._notes
         config = machine.config
         zone_id = identity.zone_id(database)
+        if _lacks_authority(machine) and not self._kept.members:
+            notes.append(
+                f"Warning: the zone's CA is not in {machine.folders['ca']}, and new machines need"
+                " it to join. With the recovery key, 'oned invite --recovery-key FILE' restores it."
+            )
         if hosts := renewal.unnamed_hosts(config, machine.environment):
             notes.append(f"The HTTPS certificate does not name {', '.join(hosts)}.")
         if self._is_dead(endpoint := identity.zone_endpoint(database), database, config):
@@ -217,6 +215,11 @@ class FirstServer:
             return False
         is_here = config.leader_hook is not None or is_own(place.hostname)
         return place.netloc in _addresses(self._former) or not is_here
+
+
+def _lacks_authority(machine: Layout) -> bool:
+    key = machine.folders["ca"] / pki.AUTHORITY_KEY
+    return not (machine.config.federation.solo or os.path.lexists(key))
 
 
 def _addresses(members: Iterable[Member]) -> set[str]:

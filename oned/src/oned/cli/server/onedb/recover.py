@@ -40,10 +40,11 @@ from oned.config.environment import DEFAULT_VAR
 from oned.model.activation import Phase
 from oned.server import identity, restoring, survivors
 from oned.server.enrolment import plan
-from oned.server.enrolment.machine import Database, Machine, observe
-from oned.server.enrolment.plan import Step
+from oned.server.enrolment.machine import Database, observe
+from oned.server.enrolment.plan import Plan, Step
 from oned.server.restoring import Outcome, Rollback
-from oned.server.sealing.layout import Layout
+from oned.server.sealing import installing
+from oned.server.sealing.layout import AUTHORITY_KEY, Layout
 from oned.server.sealing.replacements import Replacements
 from oned.storage import backup
 from oned.storage.archive.targets import Target
@@ -151,16 +152,12 @@ def bring_back(options: Options) -> None:
         own: steps.Actions = {
             Step.STOP: stop,
             Step.RESTORE: restore,
+            Step.RESTORE_WITH_NEW_AUTHORITY: restore,
             Step.RECOVER_AUTHORITY: lambda: rebuild.server.take_authority(options.keyring),
             Step.START: start,
         }
-        machine = replace(rebuild.machine(), has_unit=has_unit)
         try:
-            steps.execute(
-                plan.restore(machine, is_rebuilt=not chosen, keeps_servers=options.keep_servers),
-                path,
-                own,
-            )
+            steps.execute(rebuild.plan(is_rebuilt=not chosen, has_unit=has_unit), path, own)
         finally:
             for outcome in outcomes:
                 for line in (*rebuild.server.notes(options.place()), *describe(outcome)):
@@ -216,6 +213,15 @@ def _require_zones_key(keyring: Keyring) -> None:
             raise StorageError(f"{_UNCHANGED}{keyring.given} is another recovery key")
 
 
+def _has_recovery_key(keyring: Keyring) -> bool:
+    """Return True if a recovery key is at hand. A copy of one_key is none."""
+    try:
+        keyring.recovery_key("the CA")
+    except KeyMissing:
+        return False
+    return True
+
+
 class _Rebuild:
     """Chooses a source, and makes the first server's database of it."""
 
@@ -228,10 +234,25 @@ class _Rebuild:
             options.config_path, changes, inactive=options.inactive or options.standby
         )
 
-    def machine(self) -> Machine:
-        """Return the present state of the machine, which may have no oned.conf yet."""
+    def _layout(self) -> Layout:
+        """Return the present settings of the machine, which may have no oned.conf yet."""
         config, environment = settings_if_any(self._options.config_path)
-        return observe(Layout(config, environment or load_environment(config)), os.environ)
+        return Layout(config, environment or load_environment(config))
+
+    def plan(self, *, is_rebuilt: bool, has_unit: bool) -> Plan:
+        """Observe the machine and the chosen source, and return the steps of the restore."""
+        options, manifest, layout = self._options, self._manifest, self._layout()
+        machine = replace(observe(layout, os.environ), has_unit=has_unit)
+        if manifest and (options.replace_files or not installing.is_server_of(layout, manifest)):
+            machine = replace(machine, certificates=frozenset())  # They will be renamed.
+        is_pending = manifest and not self.server.author
+        return plan.restore(
+            machine,
+            is_rebuilt=is_rebuilt,
+            keeps_servers=options.keep_servers,
+            brings_authority=bool(is_pending and manifest and AUTHORITY_KEY in manifest.files),
+            has_recovery_key=_has_recovery_key(options.keyring),
+        )
 
     def choose(self) -> list[Candidate]:
         """List the sources, and return the one to take. With ``--force``, fallbacks may follow.
@@ -297,7 +318,7 @@ class _Rebuild:
         if (
             not (options.dry_run or options.database)
             and sources.was_rebuilt_from(chosen, named)
-            and self.machine().database is Database.UNUSED
+            and observe(self._layout(), os.environ).database is Database.UNUSED
             and (named or options.confirm or agrees("Finish the restore?"))
         ):
             self._install()
