@@ -22,6 +22,13 @@ def oned_run(run, tmp_path, monkeypatch):
     return lambda *arguments: run(oned, *arguments, failure=1)
 
 
+def test_config_keeps_the_files_below_one_location(oned_run, tmp_path, monkeypatch):
+    monkeypatch.setenv("ONE_LOCATION", str(tmp_path))
+    printed = oned_run("config").out
+    assert f'DIRECTORY      = "{tmp_path}/etc/peers"' in printed
+    assert "/etc/one" not in printed
+
+
 def test_config_prints_a_file_that_checks(oned_run, tmp_path):
     printed = oned_run("config")
     assert (printed.code, printed.out) == (0, default_text())

@@ -54,9 +54,10 @@ _PACKAGED = Path(__file__).with_name("oned.conf")
 _DRIVERS = Path(__file__).with_name("drivers.conf")
 
 
-def default_text() -> str:
-    """The commented oned.conf that ships with the package; it states the defaults."""
-    return _PACKAGED.read_text(encoding="utf-8")
+def default_text(path: Path = DEFAULT_PATH) -> str:
+    """Return the commented oned.conf that states the defaults, with its files beside ``path``."""
+    text = _PACKAGED.read_text(encoding="utf-8")
+    return text.replace(f'"{DEFAULT_PATH.parent}/', f'"{path.absolute().parent}/')
 
 
 def for_member(text: str) -> str:

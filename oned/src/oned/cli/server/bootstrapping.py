@@ -18,7 +18,7 @@ from oned.cli.client import Client, ClientError
 from oned.cli.polling import attempts
 from oned.cli.server import inviting, steps, units
 from oned.cli.terminal import echo
-from oned.config import DEFAULT_PATH, default_text, kinds, load_environment, parse_config
+from oned.config import default_text, kinds, load_environment, parse_config
 from oned.leader_hooks.addresses import Floating
 from oned.manual import cite
 from oned.net import pki
@@ -113,9 +113,7 @@ def _alone(path: Path) -> Iterator[None]:
 
 def _text(path: Path) -> str:
     """Return the text of oned.conf, or the defaults with their files beside ``path``."""
-    if path.exists():
-        return textfiles.read_text(path)
-    return default_text().replace(f'"{DEFAULT_PATH.parent}/', f'"{path.parent}/')
+    return textfiles.read_text(path) if path.exists() else default_text(path)
 
 
 def _is_output_kept() -> bool:

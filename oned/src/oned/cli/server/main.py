@@ -136,7 +136,7 @@ def check(config_path: Path, *, config_only: bool) -> None:
 @oned.command("config")
 def print_config() -> None:
     """Print an oned.conf with the defaults, each explained."""
-    echo(default_text(), nl=False)
+    echo(default_text(default_path()), nl=False)
 
 
 @oned.command()
