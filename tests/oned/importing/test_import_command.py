@@ -9,6 +9,7 @@ from oned.cli.command import exit_code
 from oned.cli.server.onedb import onedb
 from oned.model.accounts.users import User
 from oned.resources.vms.model import Vm
+from oned.storage.sealed import envelope
 from oned.storage.store import Store
 
 
@@ -64,7 +65,30 @@ def test_a_dry_run_changes_nothing_and_its_digest_approves_one_result(run, cloud
     assert run(f"import old.db --approve {digest} --to zone.bck --report whole") == 0
     assert json.loads((tmp_path / "whole").read_text())["status"] == "imported"
     assert not (tmp_path / "new/var").exists()
-    assert run("restore zone.bck --first-server") == 0
+
+
+@pytest.mark.parametrize("option", ["", "--recovery-key one_key"])
+def test_a_backup_of_an_import_opens_only_with_the_old_key(run, tmp_path, capsys, option):
+    assert run("import old.db --to zone.bck") == 0
+    assert envelope.is_sealed(tmp_path / "zone.bck")
+    assert run("restore zone.bck --first-server") != 0
+    assert "zone.bck is sealed" in capsys.readouterr().err
+    if not option:
+        (tmp_path / "new/var/.one").mkdir(parents=True)
+        (tmp_path / "one_key").rename(tmp_path / "new/var/.one/one_key")
+    assert run(f"restore zone.bck --first-server {option}") == 0
+    with closing(Store(tmp_path / "new/var/one.db")) as store:
+        assert Vm.load(store, 0).name == "web"
+
+
+@pytest.mark.usefixtures("run")
+def test_a_plain_backup_must_be_asked_for(tmp_path, capsys):
+    words = ["import", "old.db", "--scratch", "scratch", "--to", "zone.bck"]
+    assert exit_code(onedb, "onedb", words) != 0
+    assert "--to needs --one-key" in capsys.readouterr().err
+    assert not (tmp_path / "zone.bck").exists()
+    assert exit_code(onedb, "onedb", [*words, "--plain"]) == 0
+    assert not envelope.is_sealed(tmp_path / "zone.bck")
 
 
 def test_a_refusal_lists_the_objects_and_writes_nothing(run, cloud, tmp_path, capsys):

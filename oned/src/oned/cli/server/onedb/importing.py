@@ -24,8 +24,11 @@ from oned.storage import locations
 from oned.storage.scratch import scratch_directory
 lazy from oned.importing import conversion, key_check
 lazy from oned.importing.conversion import Result
+lazy from oned.model.pools.encryption import AttributeCipher
 lazy from oned.server import forced_bootstrap
 lazy from oned.storage import backup
+lazy from oned.storage.sealed import backups
+lazy from oned.storage.sealed.keys import RecoveryKey
 
 FAILED = 1
 PROGRESS_SECONDS = 2.0
@@ -42,6 +45,7 @@ class _Options:
     keep_unsupported: bool
     approve: str | None
     destination: str | None
+    plain: bool
     report: Path | None
     short_report: Path | None
     as_json: bool
@@ -65,8 +69,9 @@ class _Options:
     "--to",
     "destination",
     metavar="LOCATION",
-    help="Write a backup for 'onedb restore', instead of this server's database",
+    help="Write a backup that is sealed for --one-key, instead of this server's database",
 )
+@click.option("--plain", is_flag=True, help="With --to: do not seal the backup")
 @click.option("--report", type=_FILE, metavar="FILE", help="Write the result to a file, as JSON")
 @click.option("--short-report", type=_FILE, metavar="FILE", help="The same in less than 3 KiB")
 @click.option("-j", "--json", "as_json", is_flag=True, help="Print the result as JSON")
@@ -87,6 +92,10 @@ def import_database(**given: Any) -> int:
     for output in (options.destination, options.report, options.short_report):
         if _is_same(options.source, output) or (output and str(output) == options.source):
             raise click.UsageError(f"{output} is the source, which is never written to")
+    if options.plain and not options.destination:
+        raise click.UsageError("--plain needs --to")
+    if options.destination and not (options.one_key or options.plain):
+        raise click.UsageError("--to needs --one-key, which seals the backup, or else --plain")
     try:
         with ends_in_order():
             report = _run(options)
@@ -164,13 +173,17 @@ def _has_other_key(path: Path, key: str) -> bool:
 def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
     """Write the converted zone as a backup to the temporary ``path``, and install it.
 
-    With ``--to``, the backup is stored at that location. Otherwise it is restored as this server's
-    database, and ``key`` is installed as one_key. With ``--force``, an existing database or a
-    different one_key is renamed first. A random one_key is created if there is none.
+    With ``--to``, the backup is sealed for ``key`` and stored there. Otherwise it is restored as
+    this server's database, and ``key`` is installed as one_key. With ``--force``, an existing
+    database or a different one_key is renamed first. A random one_key is created if there is none.
     """
     echo("Writing the zone", err=True)
     result.database.write_backup(path)
     if options.destination:
+        if not options.plain:
+            plain = path.rename(path.with_suffix(".plain"))
+            sealing_keys = RecoveryKey.derived(AttributeCipher(key)).sealing_keys()
+            backups.seal(plain, path, backups.Manifest(), *sealing_keys)
         locations.place(options.destination).put(path, replace=options.force)
         return
     config, environment = settings(options.config_path)
@@ -256,8 +269,8 @@ def _described(report: Report, options: _Options) -> str:
         lines.append(f"Nothing was changed. To import exactly this, give --approve {report.digest}")
     elif options.destination:
         lines.append(
-            f"Imported. Run 'onedb restore --first-server {options.destination}' on the first"
-            " server, and give it the old one_key."
+            "Imported. Give the first server the old one_key, and then run"
+            f" 'onedb restore --first-server {options.destination}' there."
         )
     else:
         lines.append(

@@ -131,7 +131,8 @@ def fetch(
             f"{location} is a directory: for an archive, give --time, --index or --latest"
         )
     path, manifest = open_backup(location, str(directory), keyring)
-    return restoring.Source(path, keyring=keyring), manifest if keyring.given else None
+    has_files = keyring.given and manifest and manifest.files  # That of an import has none.
+    return restoring.Source(path, keyring=keyring), manifest if has_files else None
 
 
 def of_fetched(location: str, source: restoring.Source) -> Candidate:
