@@ -93,6 +93,21 @@ async def test_passwords_endless_tokens_and_services_have_no_limit(api, database
     assert (await api(service, "user.passwd", 2, "another-word"))[0]
 
 
+async def test_sunstone_lifts_no_limit_for_a_user_who_needs_a_token_there(api, alice, database):
+    await alice.log_in("alice", "a-secret")
+    await enroll(alice)
+    key = users.by_name(database, "serveradmin").password
+    end = int(SYSTEM.wall()) + 3 * 3600
+    service = f"serveradmin:alice:{seal_cipher_token(key, 'serveradmin:alice', end)}"
+    assert (await api(service, "user.login", "alice", "endless-word", NEVER))[0]
+    assert expiries(database)["endless-word"] == expiries(database)["short-word"]
+    assert REFUSED in (await api(service, "user.passwd", 2, "other-word"))[1]
+    assert (await api(service, "user.login", "alice", "", 0))[0]  # Revoking them gains nothing.
+    assert expiries(database) == {}
+    assert (await api(service, "user.login", "alice", "endless-word", NEVER))[0]
+    assert abs(expiries(database)["endless-word"] - end) <= 1
+
+
 async def test_the_console_has_the_same_limits_and_names_them(api, alice, database):
     await alice.log_in("alice", "short-word")
     assert "no later than" in str((await describe(alice, "user-token"))["notes"])

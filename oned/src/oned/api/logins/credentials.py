@@ -51,6 +51,18 @@ class Accepted:
             return second_factors.is_required(reader, self.user)
         return second_factors.needs_token(reader, self.user)
 
+    def token_expires(self) -> int:
+        """Return when the login token behind this session expires, or ``NEVER``.
+
+        Sunstone does not say how its user has logged in. With the console's second factor, that
+        was by a token, so the latest one counts, or without any the end of the service's session.
+        """
+        tokens = self.user.tokens
+        if not (self.service and self.user.factor.secret):
+            return next((it.expires for it in tokens if it.token == self.token), users.NEVER)
+        ends = [token.expires for token in tokens]
+        return users.NEVER if users.NEVER in ends else max(ends, default=int(self.expires))
+
 
 class UserCache:
     """Caches up to ``size`` parsed users by name, and evicts the least recently used."""
@@ -176,8 +188,6 @@ def build_caller(
         address=address,
         via=via,
         service=accepted.service,
-        token_expires=next(
-            (token.expires for token in user.tokens if token.token == accepted.token), users.NEVER
-        ),
+        token_expires=accepted.token_expires(),
         gets_tokens=not (user.has_provider and (accepted.token or accepted.service)),
     )

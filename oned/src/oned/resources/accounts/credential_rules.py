@@ -5,8 +5,8 @@ user of a *provider* (LDAP or OpenID Connect) from obtaining a credential that w
 after the provider has dropped them. Other accounts are local.
 
 The same holds for a session from an expiring token, whatever its driver: it obtains no credential
-of its user that would still work after the token has expired. A service such as FireEdge has no
-such limit: its own tokens expire, but its key makes new ones.
+of its user that would still work after the token has expired. A service such as FireEdge has this
+limit only for a user who cannot have given it a password.
 """
 
 from dataclasses import replace
