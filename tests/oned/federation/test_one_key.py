@@ -8,6 +8,7 @@ import pytest
 from lxml import etree
 
 from oned.conversion import seeds
+from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import levels
 from oned.model.tables.entry import Change
@@ -216,3 +217,17 @@ async def test_refusals_change_nothing(world, monkeypatch):
     with pytest.raises(Refused, match="former keys at most"):
         await adopt(zone, old)
     assert zone.backup() == before
+
+
+@pytest.mark.parametrize("reported", ["", "another"])
+@scenario
+async def test_a_key_that_a_running_server_lacks_is_not_adopted(world, reported):
+    zone, _ = await world.federate(2)
+    old = put_key(zone)
+    zone.services.observed.peer_keys = {"follower": reported}
+    with pytest.raises(Refused, match="new one_key is not on follower"):
+        await adopt(zone, old)
+    assert certificate_key_opens(zone, old.strip())
+    zone.services.observed.peer_keys = {"follower": sealing.fingerprint(AttributeCipher(NEW))}
+    await adopt(zone, old)
+    assert certificate_key_opens(zone, NEW)

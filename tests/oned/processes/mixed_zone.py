@@ -14,7 +14,9 @@ from pathlib import Path
 from xml.etree import ElementTree as ET
 
 from lab import history
+from oned.cli.client import Client
 from oned.cli.server import local_zone
+from oned.cli.toolkit.outages import through_outages
 from oned.model.tables.levels import LATEST
 from oned.storage.tables import REPLICATED
 from tests.oned.processes.local_zone import LocalZone, Writer
@@ -88,6 +90,11 @@ class MixedZone(LocalZone):
         if not done:
             raise RuntimeError(answer)
         return answer
+
+    def adopt_key(self, old: str = "", *, is_lost: bool = False) -> None:
+        """Adopt the new one_key, as soon as the running servers have reported it."""
+        client = Client(self.leader()["endpoint"], self.session)
+        through_outages(lambda: client.call("one.zone.adoptkey", 0, old, is_lost))
 
     def is_whole(self) -> bool:
         """Whether the leader hears three voters."""

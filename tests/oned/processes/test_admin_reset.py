@@ -13,6 +13,7 @@ import msgspec
 import pytest
 
 from oned.cli.client import Client, ClientError
+from oned.cli.toolkit.outages import through_outages
 from oned.server.admin_reset import PATH, ResetRequest
 from tests.oned.processes.mixed_zone import MixedZone
 
@@ -131,6 +132,6 @@ def test_password_factor_and_key_are_all_lost(zone):
     zone.up()
     assert reset(zone, "oneadmin:a new start", "--second-factor").stderr == ""
     assert "TWO_FACTOR" not in call(zone, "one.user.info", 0)
-    call(zone, "one.zone.adoptkey", 0, "", True)
+    through_outages(lambda: call(zone, "one.zone.adoptkey", 0, "", True))
     token = call(zone, "one.user.login", "oneadmin", "", 60)
     assert succeeds(zone, "one.user.info", 0, session=f"oneadmin:{token}")

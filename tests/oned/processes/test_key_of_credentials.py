@@ -101,7 +101,7 @@ def test_the_life_of_the_key(zone):
     retired = AttributeCipher(key_file.read_text().strip())
     assert zone.backup_opens_with(retired) == (True, True)
     key_file.write_text("2" * 32)
-    zone.call("zone.adoptkey", 0, "", False)
+    zone.adopt_key()
     assert zone.accepts(token) == {True}
     until(lambda: "<NAME>" not in zone.call("zone.migrations", 0))
     assert zone.backup_opens_with(retired) == (False, False)
@@ -124,7 +124,7 @@ def test_the_life_of_the_key(zone):
     assert "encrypted credential" in str(zone.attempt("user.update", 2, shown, 0))
 
     zone.restart_with("4" * 32)
-    zone.call("zone.adoptkey", 0, "", True)
+    zone.adopt_key(is_lost=True)
     assert "declared lost" in zone.attempt("zone.adoptkey", 0, "2" * 32, False)[1]
     assert zone.accepts(token) == zone.accepts(marker) == {False}
     assert zone.accepts("her-password") == {True}

@@ -52,7 +52,7 @@ def test_each_rotation_erases_the_log_also_of_servers_that_were_down_or_crashed(
         zone.kill(absent)
 
         key_file.write_text(digit * 32)
-        zone.call("one.zone.adoptkey", 0, old, False)
+        zone.adopt_key(old)
         if digit == "2":
             # The absent server will need a snapshot.
             left = {absent["name"]}

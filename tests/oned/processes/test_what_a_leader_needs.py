@@ -143,7 +143,7 @@ def test_the_key_is_judged_by_the_majority_and_then_by_what_is_stored(zone):
     files = [zone.path(n, "peers/one_key") for n in others]
     right = files[0].read_text()
     files[0].unlink()
-    assert zone.until_found(others[0], "one_key") == "degraded: lacks the file one_key"
+    assert zone.until_found(others[0], "one_key").startswith("degraded: lacks the file one_key")
     files[0].write_text("x" * 32)
     zone.until_found(others[0], "degraded: has another one_key than server-")
     vm = zone.call("one.vm.allocate", "CPU=1 MEMORY=8 CONTEXT=[PASSWORD=secret]", True)

@@ -15,6 +15,7 @@ from tests.oned.api.conftest import database, member
 __all__ = ["database"]  # fixtures
 
 PEER = member(1).name
+LACKS = "lacks the file one_key, which encrypts secrets and seals backups"
 
 
 @pytest.fixture
@@ -61,4 +62,10 @@ async def test_a_protected_lone_server_reports_a_missing_key(changes, keys, tmp_
     await protect(changes)
     assert await keys.check() == {}
     (tmp_path / "one_key").unlink()
-    assert await keys.check() == {"one_key": "lacks the file one_key"}
+    assert await keys.check() == {"one_key": LACKS}
+
+
+async def test_a_zone_without_any_key_is_told_that_backups_need_one(keys, tmp_path):
+    (tmp_path / "one_key").unlink()
+    assert await keys.check() == {}
+    assert [finding.detail for finding in keys.judge({})] == [LACKS]

@@ -128,6 +128,12 @@ def fingerprint(cipher: AttributeCipher) -> str:
     return cipher.sign("fingerprint")[:32]
 
 
+def peers_without(call: Call, cipher: AttributeCipher) -> list[str]:
+    """Return the names of the running servers that report another ``one_key``, or none."""
+    reported = call.reader.observed.peer_keys or {}
+    return sorted(name for name, other in reported.items() if other != fingerprint(cipher))
+
+
 def former_keys(cipher: AttributeCipher) -> attributes.Attribute:
     """Build the row that keeps the keys which ``cipher`` has replaced."""
     return attributes.Attribute(_FORMER, cipher.seal(" ".join(it.hex() for it in cipher.keys[1:])))

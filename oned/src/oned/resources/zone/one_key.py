@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from oned.model.accounts import protection
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, unauthorized
+from oned.model.calls.failures import Code, action_error, transient, unauthorized
 from oned.model.calls.registry import Registry, boolean, integer, string
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
@@ -41,7 +41,8 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
 
     Raises:
         Failure: the caller is no administrator, ``oid`` is another zone, there is no new key, the
-            former key is wrong or missing, or the zone has too many former keys.
+            former key is wrong or missing, the zone has too many former keys, or a running server
+            lacks the new one.
     """
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Only the group oneadmin may replace one_key")
@@ -113,7 +114,14 @@ def _store(call: Call, cipher: AttributeCipher) -> None:
     Stores its former keys, and a check value by which servers verify their key file. The private
     key that identifies the zone in a federation, if any, is re-encrypted at once, and all else by
     data migrations.
+
+    Raises a transient ``Failure`` while a running server lacks the key, which may be on its way.
     """
+    if lacking := sealing.peers_without(call, cipher):
+        raise transient(
+            f"Nothing was changed: the leader's new one_key is not on {', '.join(lacking)} yet",
+            Code.ACTION,
+        )
     with Draft(call) as draft:
         draft.put(attributes.ROWS, sealing.key_mark(cipher))
         draft.put(attributes.ROWS, sealing.former_keys(cipher))

@@ -19,6 +19,7 @@ from oned.model.common import sealing
 from oned.model.pools import search
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.paths import BodyPath
+from oned.model.tables import levels
 from oned.model.tables.orders import SSH
 from oned.net import tls
 from oned.net.pki import ssh
@@ -133,7 +134,7 @@ class Keys(Repeated[Facts]):
 
         ``cipher`` is made from that key, and is None without one. While the zone has nothing
         encrypted, the most common key among the servers counts as right, and a notice is set unless
-        a majority has it.
+        a majority has it, or if backups need a key that no server has.
 
         This also stores the key's fingerprint. If the key fits the zone's data, the server uses it
         from now on.
@@ -142,7 +143,11 @@ class Keys(Repeated[Facts]):
         self._fingerprint = own = sealing.fingerprint(cipher) if cipher else ""
         is_in_use = not sealing.is_zones_key(reader, None)
         if cipher is None:
-            return "lacks the file one_key" if is_in_use or self._others else ""
+            text = "lacks the file one_key, which encrypts secrets and seals backups"
+            if is_in_use or self._others:
+                return text
+            self._notice = text if levels.of(reader) >= levels.Level.SAFE_DEFAULTS else ""
+            return ""
         if not sealing.is_zones_key(reader, cipher):
             return "has another one_key than the zone's attributes are encrypted with"
         self._services.vault.use(cipher)

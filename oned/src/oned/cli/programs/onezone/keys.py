@@ -37,7 +37,7 @@ def adopt_key(session: Session, *, zoneid: str, old: BinaryIO | None, lost: bool
     if old and not (key and key.lstrip("\ufeff").isprintable()):
         raise CommandError("The file of --old must hold a one_key: one line in UTF-8.")
     zone = session.identify(ZONE, zoneid)
-    session.call("one.zone.adoptkey", zone, key, lost)
+    outages.through_outages(lambda: session.call("one.zone.adoptkey", zone, key, lost))
     echo(f"Zone {zone} encrypts with its leader's file one_key.")
 
 

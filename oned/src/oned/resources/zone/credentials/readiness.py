@@ -36,14 +36,11 @@ def obstacle(call: Call) -> str:
         return f"it would spread to {below}, whose level is below {levels.Level.SAFE_DEFAULTS}"
     if (key := sealing.find_key(call)) is None:
         return "the leader lacks the zone's one_key"
+    if lacking := sealing.peers_without(call, key):
+        return f"the leader's one_key is not on {', '.join(lacking)}"
     own_id = call.servers.status().server_id
     peers = {peer.name for peer in call.servers.configuration().members if peer.server_id != own_id}
-    reported = call.reader.observed.peer_keys or {}
-    if lacking := [
-        it for it in peers & reported.keys() if reported[it] != sealing.fingerprint(key)
-    ]:
-        return f"the leader's one_key is not on {', '.join(sorted(lacking))}"
-    if silent := peers - reported.keys():
+    if silent := peers - set(call.reader.observed.peer_keys or ()):
         return f"the one_key of {', '.join(sorted(silent))} cannot be checked"
     return ""
 
