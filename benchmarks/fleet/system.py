@@ -1,7 +1,6 @@
 """The simulator's host, with reports as large as those of a server with two sockets."""
 
 import time
-from collections.abc import Sequence
 from typing import cast, override
 
 from oned.agent.facets.health import HEALTH, Account, Directory, Firewall, Setup
@@ -71,8 +70,8 @@ class _Health:
     async def firewall(self) -> Firewall:
         return Firewall({}, frozenset())
 
-    def listen(self, _candidates: Sequence[range]) -> list[int]:
-        return []
+    async def require_tunnel(self, _host: str, _address: str) -> None:
+        """Simulated hosts need no tunnel."""
 
 
 class FleetSystem(SimSystem):

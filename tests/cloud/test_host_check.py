@@ -40,7 +40,6 @@ OWN_MOUNT = (
     f"rm {SHARED}; mkdir {SHARED}; mount -t tmpfs -o {{}},size=2g,uid=oneadmin tmpfs {SHARED}"
 )
 LINK_AGAIN = f"umount {SHARED} || true; rm -r {SHARED}; ln -s /shared/datastore-101 {SHARED}"
-PORTS = "iptables {} INPUT -p tcp --dport {} -j {}"
 
 
 def _version(old: str, new: str) -> str:
@@ -103,14 +102,6 @@ FAULTS = {
         "sysctl net.bridge.bridge-nf-call-iptables=0",
         "Security groups need br_netfilter",
         "sysctl net.bridge.bridge-nf-call-iptables=1",
-    ),
-    "dropped ports": Fault(
-        PORTS.format("-A", "49152:49215", "DROP"),
-        "cannot connect to .* at port 49152 and 49215",
-        "iptables -F INPUT",
-    ),
-    "too few ports": Fault(
-        PORTS.format("-A", "49160:49215", "REJECT"), "at port 49215\\.", "iptables -F INPUT"
     ),
     "no key for peers": Fault(
         "mv ~oneadmin/.ssh/id_ed25519{,.off}",

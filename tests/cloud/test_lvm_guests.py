@@ -27,7 +27,7 @@ from tests.cloud.lvm_cloud import (
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(3600)]
 
 MB = 1 << 20
-STALL = "INPUT -p tcp --dport 49152:49215 -m length --length 300:65535 -j DROP"
+STALL = "INPUT -i lo -p tcp --dport 61000:65535 -m length --length 300:65535 -j DROP"
 """Lets a migration connect, but holds its memory back."""
 
 

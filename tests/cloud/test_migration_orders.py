@@ -4,6 +4,7 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Iterator
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 
@@ -15,6 +16,7 @@ from oned.controller.drivers.interface import Connection
 from oned.controller.drivers.ssh.driver import SshDriver
 from proof.orders import DATASTORES, Vm
 from tests.cloud.contract_hosts import do, send, until
+from tests.leaks import Capture
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
@@ -109,6 +111,36 @@ async def test_the_source_resumes_the_guest_on_the_target(move: Move) -> None:
     move.check_writes(move.there)
 
 
+async def test_neither_memory_nor_disk_crosses_the_network_in_clear_text(move: Move) -> None:
+    """Loopback, where QEMU meets the tunnel, shows that a capture would find both markers."""
+    dump = f"{move.vm.directory}/memory"
+    move.here.virsh(
+        "qemu-monitor-command", "--hmp", move.vm.domain, f'pmemsave 0xf0000 65536 "{dump}"'
+    )
+    in_memory = re.findall(rb"SeaBIOS[ -~]{8,}", move.here.path(dump).read_bytes())[0]
+    assert in_memory not in move.here.path(move.vm.disk).read_bytes()
+    network = Path(f"/proc/{move.there.pid}/ns/net")
+    with (
+        closing(Capture(network, with_loopback=False)) as wire,
+        closing(Capture(network)) as inside,
+    ):
+        await do(move.source, move.order("send"))
+    assert len(wire.content()) > 20 << 20
+    for marker in (in_memory, b"data" * 16):
+        assert (marker in wire.content(), marker in inside.content()) == (False, True)
+
+
+async def test_a_migration_uses_the_address_that_the_target_names(move: Move) -> None:
+    order = move.order("send")
+    order["work"]["address"] = move.here.address  # another host key than the target's
+    assert "Host key verification failed" in (await send(move.source, order))["message"]
+    order = move.order("send")
+    order["work"]["address"] = move.there.address
+    await do(move.source, order)
+    move.check_writes(move.there)
+    assert " -L127." not in move.here.run("sh", "-c", "cat /proc/[0-9]*/cmdline | tr '\\0' ' '")
+
+
 @pytest.mark.usefixtures("slow_link")
 @pytest.mark.parametrize("code", ["heavy"], indirect=True)
 async def test_a_guest_that_outwrites_the_link_moves_despite_the_timeout(move: Move) -> None:
@@ -138,7 +170,7 @@ async def test_a_guest_moves_to_a_libvirt_without_synchronous_writes(move: Move)
 async def test_a_copy_that_hangs_on_a_dead_link_can_be_recalled(move: Move, lab: Lab) -> None:
     sending = await move.begin_slowly()
     lab.cut_link(move.here, move.there)
-    queues = ("ss", "-Htn", "dport", ">=", ":49152", "and", "dst", move.there.address)
+    queues = ("ss", "-Htn", "dport", "=", ":22", "and", "dst", move.there.address)
     await until(lambda: any(int(it.split()[2]) for it in move.here.run(*queues).splitlines()))
     result = await send(move.source, move.order("recall"))
     assert result == {"outcome": "done", "running": True, "details": {"moved": False}}

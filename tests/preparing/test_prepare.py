@@ -294,12 +294,15 @@ def test_guests_of_another_user_are_left_alone(site: Site) -> None:
     node.shell("virsh undefine own; sed -i 1d /etc/libvirt/qemu.conf; systemctl restart libvirtd")
 
 
-def test_with_dnf_it_installs_the_packages_of_rhel_and_announces_selinux(site: Site) -> None:
+def test_with_dnf_it_installs_the_packages_of_rhel_and_asks_about_selinux(site: Site) -> None:
     node = site.nodes["node2"]
     names = {it.dnf for it in requirements.PACKAGES if it.machine in ("", "x86_64")}
     node.run("sh", "-ec", AS_RHEL, "sh", *names)
-    assert "WEAKEN THE HOST: make SELinux permissive" in site.refused("onehost prepare node2")
-    site.type("onehost prepare --yes node2")
+    assert "With --selinux-permissive" in site.refused("onehost prepare --yes node2")
+    assert node.shell("cat /etc/selinux/config") == "SELINUX=enforcing\n"
+    command = "onehost prepare --selinux-permissive node2"
+    assert "WEAKEN THE HOST: make SELinux permissive" in site.refused(command)
+    site.type(f"{command} --yes")
     assert set(node.shell("rpm --query --all --queryformat '%{NAME} '").split()) == names
     assert node.shell("cat /etc/selinux/config") == "SELINUX=permissive\n"
     node.shell("runuser -u oneadmin cat /etc/libvirt/qemu.conf")

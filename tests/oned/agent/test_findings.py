@@ -20,8 +20,6 @@ def need(**changes):
 def test_qemu_conf_as_people_save_it():
     text = '#user = "root"\r\n  user=\'oneadmin\' # ours\r\nuser = "root"\r\nmigration_port_min=5'
     assert setup.settings(text) == {"user": "oneadmin", "migration_port_min": "5"}
-    assert setup.migration_ports(text) == range(5, 49216)
-    assert setup.migration_ports(None) == setup.MIGRATION_PORTS
 
 
 def test_versions_of_programs():

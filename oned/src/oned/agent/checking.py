@@ -20,7 +20,7 @@ from oned.agent.facets.tpms import TPMS
 from oned.agent.findings import setup
 from oned.agent.findings.storage import directory as judge_directory
 from oned.agent.protocol import Measure, Result, requirements
-from oned.agent.protocol.checks import Check, Checked, DatastoreNeed, FenceDevice, Visit
+from oned.agent.protocol.checks import Check, Checked, DatastoreNeed, FenceDevice
 
 PART_SECONDS = 35
 """The timeout of each part of a check.
@@ -37,10 +37,7 @@ _STORAGE_PROGRAMS = tuple(
 
 
 async def check(mounts: Mounts, query: Check) -> Result:
-    """Run the checks that the query asks for, and return their findings and facts as ``details``.
-
-    The query may also open or close migration ports, for other hosts to test.
-    """
+    """Run the query's checks, and return their findings and facts as ``details``."""
     return {"outcome": "done", "details": dict(await _Checking(mounts, query).run())}
 
 
@@ -52,17 +49,13 @@ class _Checking:
         self._query = query
         self._system = mounts.system
         self._health = mounts.system.facet(HEALTH)
-        self._migration_ports = setup.MIGRATION_PORTS
         now = self._system.now()
         self._found = Checked(
-            findings=[], skipped=[], began=now, ended=now, has_new_groups=False, stamps={}, ports=[]
+            findings=[], skipped=[], began=now, ended=now, has_new_groups=False, stamps={}
         )
 
     async def run(self) -> Checked:
-        """Run all requested parts concurrently, and return their findings and facts.
-
-        If the query asks for it, also open or close migration ports for other hosts to test.
-        """
+        """Run all requested parts concurrently, and return their findings and facts."""
         query = self._query
         checked = self._found
         health = self._health
@@ -84,24 +77,19 @@ class _Checking:
         if query.get("role", "storage") != "storage":
             parts.append(_findings(self._tpm(query["location"]), name="swtpm"))
         if "visit" in query:
-            parts.append(_findings(self._visit(query["visit"]), name="the migration ports"))
+            tunnel = health.require_tunnel(query["visit"]["host"], query["visit"]["address"])
+            parts.append(_findings(tunnel, "VMs cannot migrate live: ", name="the tunnel"))
         if "fence" in query:
             parts.append(_findings(self._power(query["fence"]), name="the device"))
         *lists, _ = await asyncio.gather(*parts, self._stamp_all(query.get("stamps", ())))
         checked["findings"] = [line for findings in lists for line in findings or ()][:FINDINGS_MAX]
-        if "listen" in query:
-            first = self._migration_ports
-            last = self._migration_ports[::-1]
-            checked["ports"] = health.listen([first, last] if query["listen"] == "all" else [last])
-        elif query.get("close"):
-            health.listen([])
         checked["ended"] = self._system.now()
         return checked
 
     async def _setup(self) -> list[str]:
         """Return the findings about the host's programs and libvirt configuration.
 
-        On a hypervisor, also try the query's domains, read its migration ports, and add its
+        On a hypervisor, also try the query's domains, and add its
         identity, its firmware and the skipped checks to the result.
         """
         role = self._query.get("role")
@@ -115,7 +103,6 @@ class _Checking:
         if role == "storage" or not (role or "visit" in self._query):
             return findings
         facts = await self._health.setup()
-        self._migration_ports = setup.migration_ports(facts.qemu_conf)
         if facts.libvirt:
             self._found["identity"] = setup.identity(facts.hostname, facts.libvirt)
             self._found["firmware"] = dict(facts.firmware)
@@ -188,13 +175,6 @@ class _Checking:
 
         # Errors are dropped: the check of the datastore names them.
         await asyncio.gather(*(_findings(stamp(cast("Measure", it))) for it in places))
-
-    async def _visit(self, visit: Visit) -> None:
-        """Connect to another host's ports, and list the unreachable ones in the result."""
-        host = visit["host"]
-        ports = visit["ports"]
-        reached = await asyncio.gather(*(self._health.can_connect(host, it) for it in ports))
-        self._found["ports"] = [port for port, is_open in zip(ports, reached) if not is_open]
 
     async def _power(self, device: FenceDevice) -> None:
         """Ask a fence device whether the power is on, and store the answer in the result."""

@@ -306,7 +306,7 @@ class Checker:
         peers = [it.name for it in plan.peers if not self._is_down(call, it.oid)]
         host = call.load(Host, oid)
         plan = plan._replace(subjects={**plan.subjects, "domains": guests.trials(call, host)})
-        examination = Examination(self._ask, self._shown_time, plan, peers, not host.vms)
+        examination = Examination(self._ask, self._shown_time, plan, peers)
         examination.on_request += on_request or ()
         if on_request is not None and plan.host and plan.host.fence_agent:
             try:

@@ -20,8 +20,6 @@ from oned.model.tables.orders import SSH, Target
 from oned.resources.checks import comparison
 from oned.resources.checks.plans import Plan
 
-_PORTS_MAX = 2
-
 
 @dataclass
 class Examination:
@@ -29,7 +27,6 @@ class Examination:
 
     Attributes:
         peers: those of the plan that are not known to be down.
-        is_idle: no VM is on the host or on its way there.
         device: the fence device to ask for its status, if any.
         on_request: the findings about that device, and about a new login.
         unmounted, unshared: as in ``oned.resources.hosts.findings.Findings``.
@@ -39,7 +36,6 @@ class Examination:
     now: Callable[[], int]
     plan: Plan
     peers: list[str] = field(default_factory=list)
-    is_idle: bool = False
     device: FenceDevice | None = None
     findings: list[str] = field(default_factory=list)
     on_request: list[str] = field(default_factory=list)
@@ -59,9 +55,6 @@ class Examination:
         subjects["logins"] = {
             host: consequence for host, consequence in logins.items() if host not in down
         }
-        if self.peers:
-            # libvirt takes the first free port, and a migration would fail if we took it first.
-            subjects["listen"] = "all" if self.is_idle else "last"
         asked_at = self.now()
         own = await self.ask(plan.name, subjects)
         self.findings += [*comparison.clock(own, asked_at, self.now()), *comparison.fencing(plan)]
@@ -74,14 +67,15 @@ class Examination:
     async def _compare(self, own: Checked) -> None:
         """Have the peers test migration to the host and their shared storage, and add the findings.
 
-        ``own`` is the host's first answer. A second query closes the ports that it opened for the
-        test.
+        ``own`` is the host's first answer.
         """
         if not self.peers:
             return
         name = self.plan.name
         visit = Subjects(
-            visit=Visit(host=name, ports=own["ports"][:_PORTS_MAX]),
+            visit=Visit(
+                host=name, address=self.plan.host.migration_address if self.plan.host else ""
+            ),
             logins={name: "VMs cannot migrate"},
             stamps=self.plan.subjects["stamps"],
         )
@@ -89,11 +83,11 @@ class Examination:
         peers = {peer: answer for peer, answer in zip(self.peers, answers, strict=True) if answer}
         differing = comparison.differing(own, peers)
         again = [stamp for stamp in visit["stamps"] if stamp["directory"] in differing]
-        later = await self.ask(name, Subjects(close=True, stamps=again))
+        later = await self.ask(name, Subjects(stamps=again))
         unshared = dict(comparison.unshared(own, peers, later["stamps"]))
         self.unshared = tuple(unshared)
         self.findings += unshared.values()
-        self.findings += comparison.migration(name, own, peers)
+        self.findings += comparison.migration(own, peers)
 
     async def _ask_device(self) -> None:
         """Query the host's fence device, if one is set, through the first peer that answers.

@@ -22,6 +22,8 @@ from oned.agent.transfers.urls import check_address
         ),
         ("link-local", "169.254.0.1 fe80::1%eth0 ::ffff:169.254.0.1 64:ff9b::169.254.0.1"),
         ("cloud metadata", "100.100.100.200 fd00:ec2::254"),
+        ("private", "172.31.0.1 192.168.0.1 100.64.0.1 0.1.2.3 224.0.0.1 ::ffff:192.168.0.1"),
+        ("private", "fd12::1 fec0::1 64:ff9b::172.16.0.1 64:ff9b:1::1 2002:c0a8:1:: 2001::1"),
     ],
 )
 def test_restricted_addresses(kind, addresses):
@@ -31,8 +33,12 @@ def test_restricted_addresses(kind, addresses):
 
 
 def test_safe_addresses_allow_only_what_they_name():
-    for address in ("10.0.0.1", "2001:db8::1", "::ffff:192.0.2.1", "::1", "169.254.7.7"):
-        check_address(address, [*LOOPBACK, "169.254.7.0/24"])
+    for address in ("10.0.0.1", "::ffff:10.0.0.1", "::1", "169.254.7.7"):
+        check_address(address, [*LOOPBACK, "169.254.7.0/24", "10.0.0.0/24"])
+    for public in ("172.32.0.1", "2600::1", "::ffff:11.0.0.1", "64:ff9b::11.0.0.1"):
+        check_address(public, [])
+    with pytest.raises(Failed, match="cloud metadata"):
+        check_address("100.100.100.200", ["100.64.0.0/10"])
     with pytest.raises(Failed, match="link-local"):
         check_address("169.254.8.7", [*LOOPBACK, "169.254.7.0/24"])
 

@@ -41,7 +41,8 @@ class Zone(Known):
             if not (self.folder / name).exists():
                 errors[name] = "It is down."
             elif script == scripts.COLLECT:
-                outputs[name] = f"login {key(name)} x\nhost {key(name.upper())}\n{scripts.DONE}\n"
+                outputs[name] = f"login {key(name)} x\nhost {key(name.upper())}\n"
+                outputs[name] += "onezone: libvirt\n" * (name != "nas") + f"{scripts.DONE}\n"
             else:
                 outputs[name] = self.run(name, script)
         return {"outcome": "done", "details": {"outputs": outputs, "errors": errors}}
@@ -124,6 +125,20 @@ def test_old_and_new_machines_get_each_others_keys_and_keep_other_lines(zone):
     zone(ONEADMIN, "one.host.forget", "a.1")
     assert zone.accepted("ax1") == everyone[1:]
     assert sorted(ssh_keys.read_all(zone)) == ["a.10", "ax1"]
+
+
+def test_storage_hosts_cannot_log_in_to_hypervisors_and_lose_their_former_keys(zone):
+    zone.add("node", "nas", "vault")
+    zone.file("node").write_text(f"{key('nas')} onezone:nas\n{key('vault')} onezone:vault\n")
+    backups = (
+        "NAME=b\nTYPE=BACKUP_DS\nDS_MAD=rsync\nTM_MAD=-\nRSYNC_USER=oneadmin\nRSYNC_HOST=vault"
+    )
+    zone(ONEADMIN, "one.datastore.allocate", backups, -1)  # The vault claims to have libvirt.
+    for names in ("node", "nas vault"):
+        zone(ONEADMIN, "one.host.introduce", names)
+        assert zone.accepted("node") == ["onezone:node"]
+        assert "onezone:node" in zone.accepted("vault")
+        assert "onezone:nas" in zone.file("node", "known_hosts").read_text()
 
 
 def test_machines_that_fail_are_listed_and_hold_up_no_other(zone):

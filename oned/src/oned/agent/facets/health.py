@@ -133,13 +133,8 @@ class Health(Protocol):
     async def is_powered_on(self, device: FenceDevice) -> bool:
         """Ask a fence device for its status, and return True if the power is on."""
 
-    def listen(self, candidates: Sequence[range]) -> list[int]:
-        """Listen on the first free TCP port of each range, and return those ports.
-
-        The ports of the previous call are closed first.
-        """
-
-    async def can_connect(self, host: str, port: int) -> bool: ...
+    async def require_tunnel(self, host: str, address: str) -> None:
+        """Check that another host forwards connections by SSH, at ``address`` unless that is ""."""
 
 
 HEALTH = Facet[Health]("health")

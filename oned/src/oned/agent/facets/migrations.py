@@ -24,6 +24,7 @@ class Transfer(NamedTuple):
         marker: a file that is renamed to ``receipt`` on success, unless it is gone by then.
         directories: maps the VM's directory to that on the target, if they differ.
         bases: the backing file that the target's copy already has, for each thin device.
+        address: where to send memory and disks, if not to the name ``host``.
     """
 
     uuid: str
@@ -34,6 +35,7 @@ class Transfer(NamedTuple):
     receipt: str
     directories: Mapping[str, str] = {}
     bases: Mapping[str, str] = {}
+    address: str = ""
 
 
 class Progress(NamedTuple):

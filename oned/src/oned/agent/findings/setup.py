@@ -12,7 +12,6 @@ from oned.agent.protocol import oldest, requirements
 from oned.agent.protocol.checks import Identity
 
 QEMU_CONF = requirements.QEMU_CONF
-MIGRATION_PORTS = range(49152, 49216)
 """libvirt's default."""
 
 PROGRAMS = {"setpriv": "util-linux", "tar": "GNU tar", "cp": "GNU coreutils"}
@@ -94,16 +93,6 @@ def libvirt_version(versions: str) -> tuple[int, ...]:
 def _qemu_version(versions: str) -> tuple[int, ...]:
     """Return QEMU's (major, minor) from the output of ``virsh version --daemon``, or ()."""
     return _version("hypervisor: QEMU ", versions)
-
-
-def migration_ports(qemu_conf: str | None) -> range:
-    """Return the migration ports that the text of qemu.conf sets, or libvirt's defaults."""
-    configured = settings(qemu_conf or "")
-    first, last = (configured.get(f"migration_port_{bound}", "") for bound in ("min", "max"))
-    return range(
-        int(first) if first.isdecimal() else MIGRATION_PORTS.start,
-        int(last) + 1 if last.isdecimal() else MIGRATION_PORTS.stop,
-    )
 
 
 def settings(qemu_conf: str) -> dict[str, str]:

@@ -12,7 +12,7 @@ import os
 import pwd
 import socket
 import stat
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import cache
 from glob import glob
@@ -30,6 +30,7 @@ from oned.agent.linux import (
     files,
     guest_support,
     libvirt,
+    migration_tunnel,
     packet_filter,
     probes,
     programs,
@@ -38,10 +39,9 @@ from oned.agent.linux import (
     uefi,
     volumes,
 )
-from oned.agent.protocol.checks import LISTEN_SECONDS, Stamp, Trial
+from oned.agent.protocol.checks import Stamp, Trial
 
 _SECONDS = 30
-_CONNECT_SECONDS = 5
 _STDIN = "/proc/self/fd/0"
 _GUEST_RULES = (
     "/etc/apparmor.d/abstractions/libvirt-qemu",
@@ -58,9 +58,6 @@ _TOOLS: dict[str, Callable[[], Awaitable[str | None]]] = {
 
 
 class _Health:
-    def __init__(self) -> None:
-        self._listeners: list[socket.socket] = []
-
     async def account(self) -> Account:
         """Return the user and groups that the agent runs as."""
         return await asyncio.to_thread(_account)
@@ -158,28 +155,8 @@ class _Health:
     firewall = staticmethod(packet_filter.firewall)
     is_powered_on = staticmethod(fence_agents.is_powered_on)
 
-    def listen(self, candidates: Sequence[range]) -> list[int]:
-        """Listen on the first free TCP port of each range, and return those ports.
-
-        They are closed after a timeout, or by the next call. The kernel completes the handshakes,
-        so nothing is accepted or read. A range without a free port is left out.
-        """
-        _close(self._listeners)
-        self._listeners = [listener for ports in candidates if (listener := _listen(ports))]
-        asyncio.get_running_loop().call_later(
-            LISTEN_SECONDS * timeout_factors.longest(), _close, self._listeners
-        )
-        return [it.getsockname()[1] for it in self._listeners]
-
-    async def can_connect(self, host: str, port: int) -> bool:
-        opening = asyncio.ensure_future(asyncio.open_connection(host, port))
-        try:
-            await asyncio.wait([opening], timeout=_CONNECT_SECONDS)
-            if is_open := opening.done() and not opening.exception():
-                opening.result()[1].close()
-            return is_open
-        finally:
-            opening.cancel()
+    async def require_tunnel(self, host: str, address: str) -> None:
+        await migration_tunnel.require(host, address, _SECONDS * timeout_factors.longest())
 
 
 @cache
@@ -247,18 +224,3 @@ def _text(path: str) -> str | None:
     with suppress(OSError):
         return Path(path).read_text("utf-8", "replace")
     return None
-
-
-def _listen(ports: range) -> socket.socket | None:
-    """Return a socket that listens on the first free one of these ports, or None."""
-    has_both = socket.has_dualstack_ipv6()
-    family = socket.AF_INET6 if has_both else socket.AF_INET
-    for port in ports:
-        with suppress(OSError, OverflowError):
-            return socket.create_server(("", port), family=family, dualstack_ipv6=has_both)
-    return None
-
-
-def _close(listeners: Iterable[socket.socket]) -> None:
-    for listener in listeners:
-        listener.close()

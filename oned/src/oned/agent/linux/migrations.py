@@ -17,7 +17,7 @@ from oned.agent import timeout_factors
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
 from oned.agent.findings import setup
-from oned.agent.linux import apparmor, files, libvirt, programs, remote
+from oned.agent.linux import apparmor, files, libvirt, migration_tunnel, programs, remote
 from oned.agent.protocol import Location, layer_names, versions
 from oned.agent.system import Lock
 
@@ -92,8 +92,8 @@ class _Migrations:
             yield shell
 
     async def migrate(self, transfer: Transfer, lock: Lock) -> None:
-        """Live-migrate a domain to ``transfer.host``, and leave it paused there, or raise
-        ``Failed``.
+        """Live-migrate a domain to ``transfer.host`` through SSH, and leave it paused there, or
+        raise ``Failed``.
 
         The migration continues, and keeps ``lock``, even if the agent is killed. On success, the
         file ``transfer.marker`` is renamed to ``transfer.receipt``, and the source domain is gone
@@ -104,7 +104,9 @@ class _Migrations:
         host = quote(transfer.host, safe=":")
         host = f"[{host}]" if ":" in host else host
         command = [*_VIRSH, *_KEEPALIVE, "migrate", "--domain", transfer.uuid, *_FLAGS]
-        command += [f"--desturi=qemu+ssh://{host}/system?no_tty=1", f"--migrateuri=tcp://{host}"]
+        command.append(f"--desturi=qemu+ssh://{host}/system?no_tty=1")
+        tunnel = await migration_tunnel.choose(transfer.host, _peer_seconds())
+        command += tunnel.virsh_options(has_disks=bool(transfer.devices))
         if transfer.devices:
             extent = "inc" if await _shares_backing_files(transfer) else "all"
             command += [f"--copy-storage-{extent}", f"--migrate-disks={','.join(transfer.devices)}"]
@@ -118,7 +120,8 @@ class _Migrations:
             xml = relocated(xml, transfer.directories, 0)
         if xml != running:
             command.append(f"--xml={_STDIN}")
-        script = ("sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt)
+        script = tunnel.around(transfer.host, transfer.address)
+        script += ["sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt]
         try:
             await programs.run(*script, *command, text=xml, lock=lock, outlives_agent=True)
         except programs.ProgramFailed as error:

@@ -42,7 +42,7 @@ class Convergence:
         if now - self._sent_at >= seconds:
             raise Failed(
                 f"The migration sent nothing for {seconds} seconds. Check the target, and"
-                " that this host reaches its TCP ports 49152 to 49215"
+                " the network between the hosts"
                 + ("" if self._sent else ". If the guest is slow to start, raise MIGRATION_TIMEOUT")
             )
         if progress and progress.throttle >= THROTTLE_MAX:

@@ -81,6 +81,7 @@ class DomainMove:
         transfer = Transfer(
             *(self._uuid, self._host, list(mirrors), self._work["port"], *files),
             directories={} if old == new else {old: new},
+            address=self._work.get("address", ""),
             bases={
                 device: disk["source"]["path"]
                 for device, disk in mirrors.items()

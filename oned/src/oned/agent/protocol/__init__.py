@@ -29,6 +29,8 @@ from oned.agent.protocol.usage import Usage
 
 LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
 """As ``safe_addresses`` of an ``Origin``, these allow downloads from the host itself."""
+PRIVATE = ("10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
+"""As ``safe_addresses``, these allow downloads from a site's internal networks."""
 
 HALTED = "The domain is "
 """Precedes the reason for a halt in a message, so that the leader can clear it when that ends."""
@@ -298,7 +300,7 @@ class Origin(_OriginOptions):
 
     With ``is_upload``, the path is a staging file that the server chose, and is not checked.
 
-    ``safe_addresses`` are the loopback and link-local networks that a URL may lead to. An order
+    ``safe_addresses`` are the networks, besides public ones, that a URL may lead to. An order
     without the key allows ``LOOPBACK``.
     """
 
@@ -316,8 +318,15 @@ class Import(TypedDict):
     size_mb: int
 
 
-class Create(TypedDict):
-    """Create an image in a datastore's ``directory``: a clone, or an empty one."""
+class _CreateOptions(TypedDict, total=False):
+    host: str
+
+
+class Create(_CreateOptions):
+    """Create an image in a datastore's ``directory``: a clone, or an empty one.
+
+    With ``host``, the directory is on that storage host, and the clone is sent there.
+    """
 
     action: Literal["create"]
     directory: str
@@ -326,10 +335,13 @@ class Create(TypedDict):
 
 class _RemoveOptions(TypedDict, total=False):
     original: Location
+    host: str
 
 
 class Remove(_RemoveOptions):
     """Delete an image, and what an unfinished copy left of it; done when it is missing.
+
+    With ``host``, it is a clone that this host has been sending there.
 
     That copy may have left its ``original`` active.
     """

@@ -10,9 +10,6 @@ from typing import Any, Literal, TypedDict
 
 from oned.agent.protocol.links import Uplink
 
-LISTEN_SECONDS = 120
-"""How long a host keeps its migration ports open for peers, unless it is told to close them."""
-
 
 class NetworkNeed(TypedDict):
     """How the NICs of a network are connected. ``backend`` is its VN_MAD.
@@ -48,10 +45,10 @@ class DatastoreNeed(TypedDict):
 
 
 class Visit(TypedDict):
-    """Reach a host as a migration does. That host listens on these ports."""
+    """Reach a host as a migration does: at its MIGRATION_ADDRESS, or "" for its name."""
 
     host: str
-    ports: list[int]
+    address: str
 
 
 class FenceDevice(TypedDict):
@@ -73,7 +70,7 @@ class Trial(TypedDict):
 
 
 class Subjects(TypedDict, total=False):
-    """What to check. Nothing but the ports of ``listen`` outlasts the query.
+    """What to check. Nothing outlasts the query.
 
     Attributes:
         role: its VM_MAD, or ``storage`` for a host that runs no VMs.
@@ -82,8 +79,6 @@ class Subjects(TypedDict, total=False):
         logins: the hosts that it has to log in to, each with the purpose.
         fence_agents: those that it runs for other hosts.
         stamps: the ``Measure`` of each shared datastore to identify.
-        listen: open the last migration port for peers, and with ``all`` also the first.
-        close: close those ports.
         fence: ask this device for its power status.
     """
 
@@ -95,8 +90,6 @@ class Subjects(TypedDict, total=False):
     logins: dict[str, str]
     fence_agents: list[str]
     stamps: list[dict[str, Any]]
-    listen: Literal["last", "all"]
-    close: bool
     visit: Visit
     fence: FenceDevice
 
@@ -147,7 +140,6 @@ class Checked(_CheckedOptions):
         skipped: what could not be checked, and why.
         began: by the host's clock, in seconds since the epoch, as ``ended``.
         stamps: by the ``directory`` of their ``Measure``.
-        ports: those that it listens on; after a visit, those that it could not reach.
         has_new_groups: its user has joined a group since the agent started.
         firmware: the machine families of each UEFI firmware, as in UEFI_MACHINES.
         unmounted: the directories that a finding reports as not mounted.
@@ -161,4 +153,3 @@ class Checked(_CheckedOptions):
     ended: float
     has_new_groups: bool
     stamps: dict[str, Stamp]
-    ports: list[int]

@@ -46,7 +46,11 @@ class Receive(_ReceiveOptions):
     is_patient: bool
 
 
-class Send(TypedDict):
+class _SendOptions(TypedDict, total=False):
+    address: str
+
+
+class Send(_SendOptions):
     """Move a running VM, or ``recall`` an earlier attempt unless it has succeeded.
 
     The result's details have ``moved``. Without them, the host cannot tell.
@@ -56,6 +60,7 @@ class Send(TypedDict):
             domain gets that directory's paths.
         mirrors: the disks to copy, by device.
         port: the console's port on the target; 0 if it stays the same.
+        address: the target's MIGRATION_ADDRESS.
     """
 
     action: Literal["send", "recall"]

@@ -38,6 +38,16 @@ async def copy_directory(
         await system.sync(path, target["host"])
 
 
+async def send_file(attempt: Attempt, source: Location, target: Location) -> None:
+    """Copy a file atomically to another host, unless it is there, and create its directory."""
+    host = target["host"]
+    directory = dirname(target["path"])
+    if not await attempt.system.exists(target["path"], host):
+        await attempt.system.facet(TREES).make_directory(directory, host)
+        await disks.publish(attempt, target, partial(_copy, attempt, source, host))
+    await attempt.system.sync(directory, host)
+
+
 async def _copy(attempt: Attempt, source: Location, host: str, path: str) -> None:
     """Report progress, and copy one file to ``path`` on ``host``."""
     directory = disks.display(Location(host=host, path=dirname(path)))

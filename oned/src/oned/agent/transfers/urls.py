@@ -1,7 +1,7 @@
-"""Opens a user's URL without letting it reach the host's own services or a cloud's metadata.
+"""Opens a user's URL without letting it reach the host, its networks or a cloud's metadata.
 
-Loopback, link-local and cloud metadata addresses are restricted: they are refused unless they are
-in one of the networks in ``safe_addresses``.
+Addresses that are not public are restricted: they are refused unless they are in one of the
+networks in ``safe_addresses``.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from oned.agent.errors import Failed
-from oned.agent.protocol import LOOPBACK
+from oned.agent.protocol import LOOPBACK, PRIVATE
 from oned.agent.trust import system_context
 
 _SILENCE_SECONDS = 30
@@ -28,6 +28,15 @@ _RESTRICTED = {
     "cloud metadata": (
         *("fd00:ec2::/64", "fd20:ce::254", "fd00:c1::a9fe:a9fe"),
         *("100.100.100.200", "168.63.129.16"),
+    ),
+    # Not ``is_global``, whose answers differ between the hosts' versions of Python.
+    "private": (
+        *PRIVATE,
+        "0.0.0.0/8",
+        *("192.0.0.0/24", "192.0.2.0/24", "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24"),
+        "224.0.0.0/3",
+        *("::/3", "4000::/2", "8000::/1"),  # all but global unicast
+        *("2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20"),  # with Teredo and 6to4
     ),
 }
 _IPV4_IN_IPV6 = ("::ffff:0:0/96", "::/96", "64:ff9b::/96")
@@ -40,10 +49,15 @@ def check_address(text: str, safe_addresses: Sequence[str]) -> None:
     if _is_within(address, _IPV4_IN_IPV6) and not _is_within(address, LOOPBACK):
         address = IPv4Address(address.packed[-4:])
     for kind, networks in _RESTRICTED.items():
-        if _is_within(address, networks) and not _is_within(address, safe_addresses):
+        # An administrator's URL may use all of PRIVATE, but not the metadata addresses in it.
+        safe = [it for it in safe_addresses if kind == "private" or it not in PRIVATE]
+        if _is_within(address, networks):
+            if _is_within(address, safe):
+                return
             raise Failed(
                 f"Not allowed to download from {address}: it is a {kind} address. An"
-                " administrator can add it to the datastore's SAFE_ADDRESSES"
+                " administrator can add it to the datastore's SAFE_ADDRESSES, with:"
+                " onedatastore update DATASTORE --append"
             )
 
 

@@ -82,21 +82,11 @@ def _is_same(before: Stamp, after: Stamp, other: Stamp | None) -> bool:
     return other is not None and 0 < before["number"] <= other["number"] <= after["number"]
 
 
-def migration(name: str, own: Checked, peers: Peers) -> Iterator[str]:
-    """Yield a warning for each obstacle to migrating VMs from a peer to the host ``name``.
+def migration(own: Checked, peers: Peers) -> Iterator[str]:
+    """Yield a warning for each obstacle to migrating VMs from a peer to the checked host.
 
     The host itself has tested the other direction.
     """
-    if closed := {peer: result["ports"] for peer, result in peers.items() if result["ports"]}:
-        ports = " and ".join(
-            map(str, sorted({port for numbers in closed.values() for port in numbers}))
-        )
-        yield (
-            f"VMs cannot migrate live to it: {', '.join(closed)} cannot connect to {name} at port"
-            f" {ports}. Open libvirt's migration ports between the hosts, by default TCP 49152"
-            " to 49215. To open them to all sources in firewalld, run on the host: sudo"
-            " firewall-cmd --permanent --add-port 49152-49215/tcp && sudo firewall-cmd --reload"
-        )
     for peer, answer in peers.items():
         yield from answer["findings"]
         if "identity" in own and "identity" in answer:

@@ -36,6 +36,7 @@ class Member(NamedTuple):
     has_reported: bool
     fence_agent: str
     device: str
+    migration_address: str = ""
 
 
 class Plan(NamedTuple):
@@ -240,7 +241,16 @@ def _member(host: Host | None) -> Member | None:
         options = sorted(dict(template.vector("FENCE_OPTIONS") or {}).items())
         device = _digest(agent, template.get("FENCE_IP"), options)
     has_reported = host.share["TOTAL_CPU"] > 0
-    return Member(host.oid, host.name, host.vm_mad, host.cluster_id, has_reported, agent, device)
+    return Member(
+        host.oid,
+        host.name,
+        host.vm_mad,
+        host.cluster_id,
+        has_reported,
+        agent,
+        device,
+        host.migration_address,
+    )
 
 
 def _digest(*values: object) -> str:

@@ -48,6 +48,11 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
     return DUMMY_STORAGE if datastore.is_system and drivers == {DUMMY} else None
 
 
+def is_hypervisor(call: Call, name: str) -> bool:
+    """Return True if the zone has a host with this name."""
+    return bool(call.reader.rows(*_NAMED(name)))
+
+
 def _choose_bridge(call: Call, names: list[str], turn: int) -> str:
     """Pick one of the named storage hosts, round-robin by ``turn``.
 

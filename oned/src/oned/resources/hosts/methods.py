@@ -35,12 +35,13 @@ _DRIVER = types.Pattern(r"[\w.-]{1,128}", "the name of a driver, such as kvm")
 _SCHEMA = replace(
     host_settings.CLUSTER,
     guarded=("FENCE_PASSWORD",),  # it would be stored in clear text
-    hinted=(*host_settings.CLUSTER.hinted, "FENCE_AGENT"),
+    hinted=(*host_settings.CLUSTER.hinted, "FENCE_AGENT", "MIGRATION_ADDRESS"),
     fields={
         **host_settings.CLUSTER.fields,
         **host_settings.ONLY_FOR_CLUSTERS,
         **dict.fromkeys(ha_settings.POLICY, types.Misplaced("a VM, a cluster or in oned.conf")),
         **ha_settings.DEVICE,
+        "MIGRATION_ADDRESS": types.IP,
         "IM_MAD": _DRIVER,
         "VM_MAD": _DRIVER,
     },

@@ -109,6 +109,11 @@ class Host(PoolObject):
     vms: set[int] = field(default_factory=set)
 
     @property
+    def migration_address(self) -> str:
+        """The IP address at which the host receives live migrations; "" to use its name."""
+        return str(types.IP.read(self.template.get("MIGRATION_ADDRESS"), None) or "")
+
+    @property
     def cluster_ids(self) -> frozenset[int]:
         return frozenset({self.cluster_id})
 

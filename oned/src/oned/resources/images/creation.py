@@ -26,9 +26,11 @@ from oned.model.calls.failures import (
     unauthorized,
 )
 from oned.model.common import checks, sealing, usage, verbs
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
+from oned.resources.datastores.space import is_hypervisor
 from oned.resources.images import attributes, files, origins, saved_tpms, uefi_variables, uploads
 from oned.resources.images.attributes import UPLOAD
 from oned.resources.images.model import (
@@ -68,7 +70,7 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
         image = _from_template(call, template, datastore, is_app=export is not None)
         target = datastores.required_target(call, datastore)
     _check_quotas(call, datastore, max(image.size, 1))
-    origin = origins.origin(call, datastore, image)
+    origin = origins.origin(call, datastore, image, is_app=export is not None)
     length = checks.optional(original, UPLOAD, attributes.UPLOAD_BYTES, None)
     if export:
         export.complete(origin)
@@ -191,9 +193,26 @@ def clone(
     uefi_variables.copy(draft, oid, image.oid)
     original.clones.add(image.oid)
     original.update_state()
-    source = Location(host="" if holder == target else holder.host, path=original.source)
-    files.order(draft, image, target, _create(image, source))
+    if _must_push(call, image, holder, target):
+        work = _create(image, Location(host="", path=original.source))
+        work["host"] = target.host
+        files.order(draft, image, holder, work)
+    else:
+        source = Location(host="" if holder == target else holder.host, path=original.source)
+        files.order(draft, image, target, _create(image, source))
     return image
+
+
+def _must_push(call: Call, image: Image, holder: Target, target: Target) -> bool:
+    """Return True if ``holder`` must send a clone's file: it is a hypervisor, and ``target`` is
+    a storage host, which cannot log in to it.
+    """
+    return (
+        image.backend.has_image_files
+        and call.has(Level.SAFE_DEFAULTS)
+        and is_hypervisor(call, holder.host)
+        and not is_hypervisor(call, target.host)
+    )
 
 
 def reserve_for_disk(

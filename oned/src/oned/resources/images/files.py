@@ -149,6 +149,8 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
         image = draft.edit(Image, oid)
         image.state = State.DELETE
         work = Remove(action="remove", path=image.source)
+        if copying and (host := copying.order["work"].get("host")):
+            work["host"] = host
         if image.cloning_id != NO_OID:
             original = call.view(Image, image.cloning_id)
             if original.backend.is_active_on_one_host:

@@ -1,6 +1,6 @@
 """Tells the storage host where a new image's file is, and how to read it."""
 
-from oned.agent.protocol import LOOPBACK, Origin, Reading
+from oned.agent.protocol import LOOPBACK, PRIVATE, Origin, Reading
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
@@ -10,18 +10,21 @@ from oned.resources.images.attributes import CHECKSUMS, MEMBER
 from oned.resources.images.model import Image
 
 
-def origin(call: Call, datastore: Datastore, image: Image) -> Origin:
+def origin(call: Call, datastore: Datastore, image: Image, *, is_app: bool) -> Origin:
     """Build the ``Origin`` from which a storage host imports a new image.
 
     It has the image's PATH, the options for reading it, and the directories and addresses that the
-    datastore allows. Administrators may also use loopback addresses.
+    datastore allows. An administrator's own URL may lead to any private or loopback
+    address. That of an app is the marketplace's choice, so it may not lead to private ones.
     """
     addresses = ADDRESSES.read(datastore.template.get("SAFE_ADDRESSES"), ())
+    if call.caller.is_admin:
+        addresses = (*addresses, *LOOPBACK, *(() if is_app else PRIVATE))
     source = Origin(
         path=image.path,
         safe_dirs=directories(datastore.template.get("SAFE_DIRS")),
         restricted_dirs=directories(datastore.template.get("RESTRICTED_DIRS")),
-        safe_addresses=[*addresses, *(LOOPBACK if call.caller.is_admin else ())],
+        safe_addresses=list(addresses),
     )
     if reading := _reading(datastore, image):
         source["reading"] = reading

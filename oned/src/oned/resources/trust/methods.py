@@ -19,6 +19,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts import outlines, ssh_keys
 from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.hosts.ssh_keys import HOST_KEYS, HostKey
+from oned.resources.markets.model import Marketplace
 from oned.resources.trust import scripts
 
 SCAN = "scan-ssh"
@@ -30,6 +31,8 @@ NAMES_MAX = 100
 _RIGHTS = ("group oneadmin",)
 _HOSTS = rows.loose(Host.KIND.table, "SELECT body FROM host_pool")
 _DATASTORES = rows.loose(Datastore.KIND.table, "SELECT body FROM datastore_pool")
+_MARKETS = rows.loose(Marketplace.KIND.table, "SELECT body FROM marketplace_pool")
+_STORAGE_ATTRIBUTES = ("BRIDGE_LIST", "RESTIC_SFTP_SERVER", "RSYNC_HOST")
 
 
 class Scan(TypedDict):
@@ -60,7 +63,7 @@ def register(registry: Registry) -> None:
         _introduce,
         string("names"),
         rights=_RIGHTS,
-        summary="Let these machines and all others of the zone log in to each other, and list"
+        summary="Exchange the SSH keys of these machines and all others, and list"
         " the failures as XML. Spaces separate the names (not in OpenNebula)",
     )
     registry.write(
@@ -136,6 +139,7 @@ def _trust(call: Call, name: str, text: str, replace: bool) -> str:
 def _introduce(call: Call, text: str) -> str:
     """Exchange the keys of the named machines with all machines, and return the failures as XML.
 
+    Hypervisors accept only each other, and lose any keys of storage hosts that they have.
     A machine that fails is left out, and does not hold up the others.
     """
     _authorize(call)
@@ -148,11 +152,15 @@ def _introduce(call: Call, text: str) -> str:
     everyone = {name: found for name, found in keys.items() if found}
     failures |= {name: "It has printed no usable key." for name in keys if name not in everyone}
     if named := {name: everyone[name] for name in names if name in everyone}:
-        for_named = scripts.distribute(everyone)
-        for_others = scripts.distribute(named)
-        _run(
-            call, {name: for_named if name in named else for_others for name in everyone}, failures
-        )
+        barred = _storage_hosts(call, everyone)
+        by_role = {
+            (is_named, is_storage): scripts.distribute(
+                everyone if is_named else named, barred=() if is_storage else sorted(barred)
+            )
+            for is_named in (False, True)
+            for is_storage in (False, True)
+        }
+        _run(call, {name: by_role[name in named, name in barred] for name in everyone}, failures)
     return _document(failures)
 
 
@@ -225,6 +233,21 @@ def _in_use(call: Call) -> dict[str, bool]:
         if host.target and host.target.driver == SSH:
             machines[host.name] = host.state == OFFLINE
     return {name: is_off for name, is_off in machines.items() if ssh_keys.NAME.fullmatch(name)}
+
+
+def _storage_hosts(call: Call, answers: Mapping[str, scripts.Keys]) -> set[str]:
+    """Return the machines that may not log in to hypervisors.
+
+    These are the machines, other than hosts, that a datastore or marketplace names or that lack
+    libvirt. So a machine's own word counts only until the zone has a use for it.
+    """
+    names = {name for name, keys in answers.items() if not keys.has_libvirt}
+    for pool, kind in ((_DATASTORES, Datastore), (_MARKETS, Marketplace)):
+        for (body,) in call.reader.rows(pool.sql):
+            template = kind.parse(str(body)).template
+            names.update(*(template.get(key).split() for key in _STORAGE_ATTRIBUTES))
+    hosts = {outlines.parse(str(body)).name for (body,) in call.reader.rows(_HOSTS.sql)}
+    return set(filter(ssh_keys.NAME.fullmatch, names - hosts))
 
 
 def _contactable(call: Call, named: list[str]) -> tuple[list[str], dict[str, str]]:

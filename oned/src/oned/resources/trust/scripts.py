@@ -4,7 +4,7 @@ Each line that they add to ``authorized_keys`` or ``known_hosts`` ends with ``on
 machine whose key it has. Only such lines are ever replaced or removed.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from oned.resources.hosts import ssh_keys
@@ -12,6 +12,7 @@ from oned.resources.hosts import ssh_keys
 DONE = "onezone: done"
 """The last line of a script that has succeeded. The SSH driver does not return the exit status."""
 
+_HAS_LIBVIRT = "onezone: libvirt"
 _HOST_KEYS_MAX = 8
 _BEGIN = """exec 2>&1
 set -e
@@ -42,16 +43,22 @@ echo "login $key"
 for file in /etc/ssh/ssh_host_*_key.pub; do
     [ ! -r "$file" ] || echo "host $(cat "$file")"
 done
+if id -nG | grep -qw libvirt || timeout 5 virsh -c qemu:///system uri < /dev/null; then
+    echo {_HAS_LIBVIRT}
+fi
 echo {DONE}
 """
-"""Creates oneadmin's own key if there is none, and prints it and the machine's host keys."""
+"""Creates oneadmin's own key if there is none, and prints the machine's ``Keys``."""
 
 
 class Keys(NamedTuple):
-    """The key with which a machine logs in to others, and its host keys."""
+    """The key with which a machine logs in to others, its host keys, and whether it says that
+    oneadmin may use libvirt there.
+    """
 
     login: str
     host: tuple[str, ...]
+    has_libvirt: bool = False
 
 
 def collected(output: str) -> Keys | None:
@@ -66,27 +73,33 @@ def collected(output: str) -> Keys | None:
             keys[kind].append(key)
     if not (has_succeeded(output) and keys["login"]):
         return None
-    return Keys(keys["login"][0], tuple(keys["host"][:_HOST_KEYS_MAX]))
+    return Keys(keys["login"][0], tuple(keys["host"][:_HOST_KEYS_MAX]), _HAS_LIBVIRT in output)
 
 
 def has_succeeded(output: str) -> bool:
     return output.rstrip().endswith(DONE)
 
 
-def distribute(added: Mapping[str, Keys], removed: Iterable[str] = ()) -> str:
+def distribute(
+    added: Mapping[str, Keys], removed: Iterable[str] = (), barred: Collection[str] = ()
+) -> str:
     """Return a script that makes a machine accept and know the ``added`` machines, by their names.
 
-    It replaces their former keys, and deletes those of the ``removed`` machines. All names must
-    match ``ssh_keys.NAME``.
+    It replaces their former keys, and deletes those of the ``removed`` machines. The ``barred``
+    machines stay known, but can no longer log in. All names must match ``ssh_keys.NAME``.
     """
-    names = "|".join(name.replace(".", r"\.") for name in (*added, *removed))
-    logins = "".join(f"{keys.login} onezone:{name}\n" for name, keys in added.items())
+    gone = list(removed)
+    names = "|".join(name.replace(".", r"\.") for name in (*added, *gone))
+    former = "|".join(name.replace(".", r"\.") for name in (*added, *gone, *barred))
+    logins = "".join(
+        f"{keys.login} onezone:{name}\n" for name, keys in added.items() if name not in barred
+    )
     hosts = "".join(
         f"{name} {key} onezone:{name}\n" for name, keys in added.items() for key in keys.host
     )
     return (
         f"{_BEGIN}{_UPDATE}"
-        f"update authorized_keys '{names}' <<'END'\n{logins}END\n"
+        f"update authorized_keys '{former}' <<'END'\n{logins}END\n"
         f"update known_hosts '{names}' <<'END'\n{hosts}END\n"
         f"echo {DONE}\n"
     )

@@ -27,7 +27,7 @@ from oned.agent.protocol import (
 )
 from oned.agent.protocol.expectations import IMAGE
 from oned.agent.protocol.path_rules import PRIVATE_DIRECTORIES, is_within
-from oned.agent.storage import disks, unexpected
+from oned.agent.storage import disks, trees, unexpected
 from oned.agent.storage.files import snapshot_files
 from oned.agent.system import ImageInfo
 
@@ -110,8 +110,12 @@ async def import_file(attempt: Attempt, work: Import) -> Result:
 async def create(attempt: Attempt, work: Create) -> Result:
     """Create an empty image or a copy, unless it exists, and report its format and size."""
     disk = work["disk"]
-    await attempt.system.make_directory(work["directory"])
-    await disks.create(attempt, work["directory"], disk)
+    if (host := work.get("host")) and disk["source"]:
+        path = f"{work['directory']}/{disk['name']}"
+        await trees.send_file(attempt, disk["source"], {"host": host, "path": path})
+    else:
+        await attempt.system.make_directory(work["directory"])
+        await disks.create(attempt, work["directory"], disk)
     return {"outcome": "done", "format": disk["format"], "size_mb": disk["size_mb"]}
 
 
@@ -123,6 +127,11 @@ async def remove(attempt: Attempt, work: Remove) -> Result:
     """
     system = attempt.system
     path = work["path"]
+    if host := work.get("host"):
+        await attempt.check()
+        await disks.remove_partial(system, {"host": host, "path": path})
+        await system.remove(path, host)
+        return {"outcome": "done"}
     if await system.names(path):
         raise Failed(f"{path} is a directory, not an image")
     # No orphan list covers image files, so the image stays and its error names the leftovers.
@@ -152,7 +161,7 @@ def check(info: ImageInfo) -> None:
 
 
 def _safe_addresses(origin: Origin, source: str) -> Sequence[str]:
-    """Return the loopback and link-local networks that a download of ``source`` may reach.
+    """Return the networks, besides public ones, that a download of ``source`` may reach.
 
     These are the origin's ``safe_addresses``, by default loopback. If ``source`` is the URL at
     which the leader serves its own copy of the file, they are always loopback, where that port is

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 lazy import tempfile
 lazy from concurrent.futures import ThreadPoolExecutor
@@ -30,6 +31,9 @@ _LOGIN = re.compile(r"(?:(\w[\w.@-]*)@)?([A-Za-z0-9_:][A-Za-z0-9._:-]*)", re.ASC
 @click.option(
     "--script", "prints", is_flag=True, help="Only print the script, which suits every host"
 )
+@click.option(
+    "--selinux-permissive", is_flag=True, help="Make SELinux permissive where it is enforcing"
+)
 @trust.confirming
 @connected
 def prepare(
@@ -38,6 +42,7 @@ def prepare(
     *,
     storage: bool,
     prints: bool,
+    selinux_permissive: bool,
     replace: bool,
     confirm: bool,
 ) -> None:
@@ -45,15 +50,16 @@ def prepare(
 
     The command logs in with your ssh as root, or as a USER who may use sudo without a password. It
     shows what each machine lacks, and asks once. Then it sets up packages, oneadmin, sudo rules and
-    libvirt, makes all servers know the host's key, and lets all hosts log in to each other.
+    libvirt, makes all servers know the host's key, and lets the hypervisors log in to all hosts.
 
     It changes no address or firewall, leaves guests running, and can be repeated. Without such a
     login, run the output of --script as root on each machine, and then 'onehost trust'.
     """
     users = _users(hosts)
+    build = partial(build_script, is_storage=storage, weakens_selinux=selinux_permissive)
     if prints:
         names = list(users) or ["HOST..."]
-        click.echo(build_script(trust.zone_key(session), is_storage=storage), nl=False)
+        click.echo(build(trust.zone_key(session)), nl=False)
         command = " ".join(
             ["onehost trust", *["--replace"] * replace, *["--confirm"] * confirm, *names]
         )
@@ -62,7 +68,7 @@ def prepare(
     if not hosts:
         raise click.UsageError("Name at least one host, or use --script.")
     machines = {name: trust.scan(session, name, replace=replace) for name in users}
-    script = build_script(trust.zone_key(session), is_storage=storage)
+    script = build(trust.zone_key(session))
     with ExitStack() as stack:
         logins = _logins(users, stack)
         plans = {login.host: _plan(login, script, machines[login.host]) for login in logins}

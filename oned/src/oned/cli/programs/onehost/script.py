@@ -178,16 +178,19 @@ class _Step(NamedTuple):
         )
 
 
-def build_script(zone_key: str, *, is_storage: bool = False) -> str:
+def build_script(zone_key: str, *, is_storage: bool = False, weakens_selinux: bool = False) -> str:
     """Return the script that prepares a host, or with ``is_storage`` one that only stores images.
 
-    ``zone_key`` is the public key with which the zone logs in. The script has no secret.
+    ``zone_key`` is the public key with which the zone logs in. The script has no secret. Without
+    ``weakens_selinux``, it refuses a hypervisor that enforces SELinux, before any change.
     """
     if is_storage:
         parts = [_PRECONDITIONS, _LOCK, *_packages(is_storage=True), *_account(zone_key), _LABEL]
     else:
         parts = [
-            *(_PRECONDITIONS, _FOREIGN_GUESTS, _LOCK, *_packages(is_storage=False)),
+            *(_PRECONDITIONS, _FOREIGN_GUESTS, _LOCK),
+            _WEAKEN_SELINUX if weakens_selinux else _REFUSE_SELINUX,
+            *_packages(is_storage=False),
             *(*_account(zone_key), *_privileges(), *_libvirt(), *_confinement(), _BRIDGES),
         ]
     return (
@@ -324,14 +327,24 @@ def _libvirt() -> Iterator[_Step | str]:
     )
 
 
+_IS_PERMISSIVE = (
+    "! has_line /sys/fs/selinux/enforce 1 && ! has_line /etc/selinux/config SELINUX=enforcing"
+)
+_REFUSE_SELINUX = f"""
+{_IS_PERMISSIVE} ||
+    fail 'SELinux is enforcing, now or from the next boot, and OneZone has no policy for it.' \\
+        'With --selinux-permissive, onehost prepare makes the whole host permissive.' \\
+        'Nothing then confines a guest that escapes from QEMU.'
+"""
+_WEAKEN_SELINUX = _Step(
+    "WEAKEN THE HOST: make SELinux permissive. Nothing then confines a guest that escapes",
+    _IS_PERMISSIVE,
+    "! has_line /sys/fs/selinux/enforce 1 || " + "\n".join(requirements.MAKE_PERMISSIVE),
+)
+
+
 def _confinement() -> Iterator[_Step]:
-    """Yield the steps for SELinux, and for Ubuntu's AppArmor profile of swtpm."""
-    enforce, configure = requirements.MAKE_PERMISSIVE
-    yield _Step(
-        "WEAKEN THE HOST: make SELinux permissive. Nothing then confines a guest that escapes",
-        "! has_line /sys/fs/selinux/enforce 1 && ! has_line /etc/selinux/config SELINUX=enforcing",
-        f"! has_line /sys/fs/selinux/enforce 1 || {enforce}\n{configure}",
-    )
+    """Yield the step for Ubuntu's AppArmor profile of swtpm."""
     rules = tpm_setup.LOCAL_RULES
     yield _Step(
         f"let swtpm keep the state of guests' TPMs, in {rules}",
@@ -351,7 +364,7 @@ _LABEL = _Step(
 
 _BRIDGES = f"""
 if is_running firewalld; then
-    note 'firewalld stays as it is, and may block migration and VXLAN. See "Open firewalld"'
+    note 'firewalld stays as it is, and may block VXLAN. See "Open firewalld"'
 fi
 if filters_bridges && grep -qsx {BRIDGE_MODULE} /etc/modules /etc/modules-load.d/*.conf; then
     :

@@ -39,7 +39,7 @@ class Scanned(NamedTuple):
         verb = {"NEW": "trust", "KNOWN": "keep trusting"}.get(self.state, "TRUST THE CHANGED")
         return [
             f"{verb} {'' if self.state == 'CHANGED' else 'the '}host key {self.fingerprint}",
-            "let oneadmin log in from it to the zone's other hosts, and from those to it",
+            "let oneadmin log in to it from the zone's hosts and, if it is a hypervisor, back",
         ]
 
 
@@ -62,7 +62,7 @@ def confirming(command: Callable[..., Any]) -> Callable[..., Any]:
 def trust(
     session: Session, hosts: Sequence[str], fingerprint: str | None, *, replace: bool, confirm: bool
 ) -> None:
-    """Trust hosts' SSH keys on all servers, and let the hosts log in to each other.
+    """Trust hosts' SSH keys on all servers, and let the hypervisors log in to all hosts.
 
     This is the last step of 'onehost prepare', for a host that already accepts the zone's key. It
     needs no login to any host. It shows each host key, and asks. It can be repeated.

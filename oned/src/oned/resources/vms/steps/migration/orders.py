@@ -8,7 +8,9 @@ from collections.abc import Mapping
 
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine
 from oned.agent.protocol.migration import Receive, Send
+from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
 from oned.resources.vms.lifecycle import Role, Run, work
 from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.steps.snapshots import records
@@ -96,7 +98,7 @@ def receive(run: Run, migration: str) -> Receive:
 
 def send(run: Run, migration: str, *, recall: bool = False) -> Send:
     """Build the work that migrates a running guest to the target, or with ``recall`` cancels it."""
-    return Send(
+    order = Send(
         action="recall" if recall else "send",
         machine=machine(run, Role.HOME),
         migration=migration,
@@ -104,6 +106,11 @@ def send(run: Run, migration: str, *, recall: bool = False) -> Send:
         mirrors=_mirrors(run),
         port=new_port(run, Role.HOME, Role.TARGET),
     )
+    if not recall and order["target"]["host"] and run.call.has(Level.SAFE_DEFAULTS):
+        target = run.call.view(Host, run.placement(Role.TARGET).host_id)
+        if address := target.migration_address:
+            order["address"] = address
+    return order
 
 
 def _add_files(order: Receive, by_device: dict[str, Disk], mirrors: dict[str, Disk]) -> None:
