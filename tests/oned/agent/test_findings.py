@@ -91,7 +91,8 @@ def test_enforcing_selinux_is_named_with_the_commands_of_the_script():
     assert not list(setup.hypervisor(facts, "kvm", "/"))
     (finding,) = setup.hypervisor(facts._replace(is_selinux_enforcing=True), "kvm", "/")
     for command in finding.partition("Run on the host: sudo ")[2].split(" && sudo "):
-        assert command in build_script("ssh-ed25519 AAAA")
+        assert command in build_script("ssh-ed25519 AAAA", weakens_selinux=True)
+        assert command not in build_script("ssh-ed25519 AAAA")
 
 
 @pytest.mark.parametrize(

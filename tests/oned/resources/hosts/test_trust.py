@@ -11,6 +11,7 @@ from contextlib import closing
 import pytest
 
 from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.hosts import ssh_keys
 from oned.resources.trust import scripts
 from oned.resources.trust.methods import SCAN
@@ -133,7 +134,8 @@ def test_storage_hosts_cannot_log_in_to_hypervisors_and_lose_their_former_keys(z
     backups = (
         "NAME=b\nTYPE=BACKUP_DS\nDS_MAD=rsync\nTM_MAD=-\nRSYNC_USER=oneadmin\nRSYNC_HOST=vault"
     )
-    zone(ONEADMIN, "one.datastore.allocate", backups, -1)  # The vault claims to have libvirt.
+    zone(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(backups), -1)
+    # The vault claims to have libvirt.
     for names in ("node", "nas vault"):
         zone(ONEADMIN, "one.host.introduce", names)
         assert zone.accepted("node") == ["onezone:node"]

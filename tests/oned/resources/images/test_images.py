@@ -179,6 +179,19 @@ def test_a_clone_is_pulled_by_its_storage_host_and_holds_its_original(zone):
     assert state(zone, oid) == state(zone, copy) == "READY"
 
 
+def test_a_hypervisor_pushes_a_clone_to_a_storage_host_and_cancels_it_there(zone):
+    text = "NAME=second\nDS_MAD=fs\nTM_MAD=ssh\nBRIDGE_LIST=other"
+    second = zone(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(text), -1)
+    oid = ready(zone, "SIZE=10")
+    zone(ONEADMIN, "one.host.allocate", "nas", "kvm", "kvm", -1)
+    copy = zone(ALICE, "one.image.clone", oid, "copy", second)
+    pushing = open_order(zone, copy)
+    zone(ONEADMIN, "one.image.delete", copy, True)
+    for order, action in ((pushing, "create"), (open_order(zone, copy), "remove")):
+        work = order.order["work"]
+        assert (order.target.host, work["action"], work["host"]) == ("nas", action, "other")
+
+
 def test_force_cancels_a_copy_at_the_host_that_makes_it(zone):
     configure(zone, "TM_MAD=shared")
     oid = allocate(zone)
