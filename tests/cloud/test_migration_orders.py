@@ -132,6 +132,9 @@ async def test_neither_memory_nor_disk_crosses_the_network_in_clear_text(move: M
 
 async def test_a_migration_uses_the_address_that_the_target_names(move: Move) -> None:
     order = move.order("send")
+    order["work"]["address"] = move.here.address
+    assert "an address of the source" in (await send(move.source, order))["message"]
+    order = move.order("send")
     order["work"]["address"] = unused = f"{move.there.address.rpartition('.')[0]}.99"
     assert f"connect to host {unused}" in (await send(move.source, order))["message"]
     order = move.order("send")

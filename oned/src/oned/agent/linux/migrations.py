@@ -100,6 +100,9 @@ class _Migrations:
         or, rarely, still paused (``IN_TRANSIT``). After an error, the source domain may be running,
         paused or gone, and the target may have a paused copy.
         """
+        if transfer.address and not await remote.is_remote(transfer.address):
+            # The tunnel would forward to itself without end, if ssh does not check host keys.
+            raise Failed(f"The MIGRATION_ADDRESS of {transfer.host} is an address of the source")
         # Not --p2p: the daemon would log in to the target, and root has no key for that.
         host = quote(transfer.host, safe=":")
         host = f"[{host}]" if ":" in host else host
