@@ -42,7 +42,7 @@ def measure(cloud: Cloud, count: int, size_mb: int) -> dict[bool, list[float]]:
     hosts[0].virsh("attach-disk", domain, disk, "vdb", "--subdriver=raw")
     seconds: dict[bool, list[float]] = {False: [], True: []}
     for is_encrypted in [False, True] * count:
-        seconds[is_encrypted].append(migrate(*hosts, domain, is_encrypted=is_encrypted))
+        seconds[is_encrypted].append(migrate(hosts[0], hosts[1], domain, is_encrypted=is_encrypted))
         hosts.reverse()
     return seconds
 

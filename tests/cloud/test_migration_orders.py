@@ -131,12 +131,11 @@ async def test_neither_memory_nor_disk_crosses_the_network_in_clear_text(move: M
 
 
 async def test_a_migration_uses_the_address_that_the_target_names(move: Move) -> None:
-    order = move.order("send")
-    order["work"]["address"] = move.here.address
-    assert "an address of the source" in (await send(move.source, order))["message"]
-    order = move.order("send")
-    order["work"]["address"] = unused = f"{move.there.address.rpartition('.')[0]}.99"
-    assert f"connect to host {unused}" in (await send(move.source, order))["message"]
+    unused = f"{move.there.address.rpartition('.')[0]}.99"
+    for address, error in ((move.here.address, "of the source"), (unused, f"to host {unused}")):
+        order = move.order("send")
+        order["work"] |= {"address": address, "migration": address}
+        assert error in (await send(move.source, order))["message"]
     order = move.order("send")
     order["work"]["address"] = move.there.address
     await do(move.source, order)
