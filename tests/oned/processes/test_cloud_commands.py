@@ -160,7 +160,12 @@ def test_images(sh):
     sh("onetemplate create --name with-copy --disk copy")
     assert copy not in sh("oneimage orphans").split()
     assert 'SIZE="2048"' in sh("onetemplate show with-copy --extended")
-    sh("onetemplate delete with-copy -R")
+    sh("onetemplate clone with-copy deep -R")
+    sh.wait("oneimage", "deep-disk-0", "rdy")
+    sh("onetemplate delete deep -R")
+    sh.wait("oneimage", "deep-disk-0", "")
+    sh("onetemplate delete with-copy")
+    sh("oneimage delete copy")
     sh.wait("oneimage", "copy", "")
 
 

@@ -14,6 +14,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.registry import Registry, Where, integer, string
 from oned.model.common import verbs
+from oned.model.common.dependents import Dependency
 from oned.model.common.resource import Resource, system_stays
 from oned.model.pools.elements import ID, NAME, TEMPLATE, references
 from oned.model.pools.objects import Kind, PoolObject
@@ -78,14 +79,15 @@ class Member(PoolObject):
         return frozenset(self.clusters)
 
 
-def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
-    """Return why a cluster cannot be deleted (it is built in or not empty), or None."""
-    if reason := system_stays(call, cluster):
-        return reason
-    for members in IN_CLUSTERS.values():
-        if count := len(getattr(cluster, members)):
-            return f"Cluster {cluster.oid} is not empty, it contains {count} {members}."
-    return None
+def membership(model: type[PoolObject]) -> Dependency:
+    """Return the dependency of hosts, datastores or networks on their clusters."""
+    return Dependency(
+        model,
+        ObjectType.CLUSTER,
+        lambda _call, cluster: cluster.members(model.KIND),
+        f"Cluster {{oid}} is not empty, it contains {{count}} {IN_CLUSTERS[model.KIND.type]}"
+        "{names}.",
+    )
 
 
 def _check_update(_call: Call, cluster: Cluster, new: Template) -> None:
@@ -110,7 +112,7 @@ RESOURCE: Resource[Cluster] = Resource(
     show=cluster_plans.show,
     cascade=lambda draft, cluster: cluster_plans.delete(draft, cluster.oid),
     delete_right=Right.ADMIN,
-    delete_blocker=_delete_blocker,
+    delete_blocker=system_stays,
 )
 
 

@@ -1,8 +1,13 @@
-"""Transfers all of a user's objects in one log entry, so that a refusal changes nothing."""
+"""Finds what a user or group owns, and transfers all of a user's objects.
+
+A transfer is one log entry, so that a refusal changes nothing.
+"""
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -12,21 +17,26 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.calls.slices import OBJECT, QUERY, Steps
-from oned.model.common import ownership
+from oned.model.common import dependents, ownership
+from oned.model.common.dependents import Dependency
 from oned.model.common.resource import Resource
-from oned.model.pools.objects import NO_OID, PoolObject
+from oned.model.pools import search
+from oned.model.pools.objects import NO_OID, PoolObject, path_in
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
+from oned.model.vm_states import State
 from oned.resources import documents
 from oned.resources.accounts import memberships
 from oned.resources.backups import job_methods as backup_jobs
 from oned.resources.datastores import methods as datastores
 from oned.resources.images import model as images
+from oned.resources.markets.model import App, Marketplace
 from oned.resources.networks import methods as networks
 from oned.resources.secgroups import methods as secgroups
 from oned.resources.templates import network_templates, vm_templates
 from oned.resources.vmgroups import methods as vmgroups
 from oned.resources.vms.definition import allocation as vms
+from oned.resources.vms.model import Vm
 from oned.resources.vrouters import methods as vrouters
 
 SIZE_MAX = 512 * 1024
@@ -42,6 +52,20 @@ RESOURCES: tuple[Resource[Any], ...] = tuple(
 """What a user can own in one zone. Marketplaces and their apps belong to the whole federation."""
 
 _OWNED = "SELECT oid, gid, length(CAST(body AS BLOB)) FROM {} AND uid = ?"
+_OWNERS = (
+    (
+        ObjectType.USER,
+        "uid",
+        "User {oid} still owns {used}. Delete those, or transfer them: oneuser handover {oid} USER",
+    ),
+    (
+        ObjectType.GROUP,
+        "gid",
+        "Group {oid} still owns {used}. Delete those, or give them to another group with chgrp.",
+    ),
+)
+_ENDING = tuple(it.value[1] for it in (State.SHUTDOWN, State.EPILOG, State.CLEANUP_DELETE))
+"""The LCM states of a VM that is being terminated."""
 _NAMED_OWNERS = {"DISK": "IMAGE", "NIC": "NETWORK", "NIC_ALIAS": "NETWORK"}
 
 
@@ -95,6 +119,36 @@ def _of_kind(reader: Reader, resource: Resource[Any], uid: int) -> list[Owned]:
     sql = _OWNED.format(resource.kind.live_rows)
     owned_rows: Any = reader.rows(*rows.loose(resource.kind.table, f"{sql} ORDER BY oid")(uid))
     return [Owned(resource, *row) for row in owned_rows]
+
+
+def _staying(model: type[PoolObject], column: str, call: Call, owner: PoolObject) -> set[int]:
+    """Return the IDs of the objects with ``owner`` in ``column``, except those being deleted."""
+    kind = model.KIND
+    lasting = f" AND lcm_state NOT IN {_ENDING}" if model is Vm else ""
+    sql = f"SELECT oid FROM {kind.live_rows} AND {column} = ?{lasting} ORDER BY oid LIMIT ?"  # noqa: S608
+    owned_rows = call.reader.rows(*rows.loose(kind.table, sql)(owner.oid, dependents.LIMIT))
+    ids = {int(oid or 0) for (oid,) in owned_rows}
+    if model is images.Image and ids:
+        deleted = search.matching(
+            call.reader,
+            images.Image,
+            path_in(kind.type, "STATE").written(images.State.DELETE.value),
+            lambda image: image.state == images.State.DELETE,
+            among=ids,
+            form=rows.loose,
+        )
+        return ids - {image.oid for image in deleted}
+    return ids
+
+
+dependents.declare(
+    *(
+        # The apps of a public marketplace come and go with it, so they prevent nothing.
+        Dependency(model, on, partial(_staying, model, column), "" if model is App else refusal)
+        for model in (*(resource.model for resource in RESOURCES), Marketplace, App)
+        for on, column, refusal in _OWNERS
+    )
+)
 
 
 def first_part(objects: Sequence[Owned]) -> Sequence[Owned]:

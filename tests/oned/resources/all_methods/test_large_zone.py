@@ -106,7 +106,7 @@ def test_changing_a_datastore_searches_no_unrelated_vm(zone):
     zone.forbid_searching_bodies()
     zone(ONEADMIN, "one.datastore.delete", unused.oid)
     storage_zone.configure(zone, "TM_MAD=ssh IMAGES_MOVED=YES")
-    with pytest.raises(Failure, match="has the disks of VM 0"):
+    with pytest.raises(Failure, match="has the disks of 1000 or more VMs"):
         zone(ONEADMIN, "one.datastore.delete", 0)
 
 

@@ -51,8 +51,6 @@ def warning(zone, noun, oid):
         ("template", "VMGROUP=[VMGROUP_NAME=g, VMGROUP_UID=0, ROLE=r]", "vmgroup"),
         ("vm", "CPU=1 MEMORY=64 VMGROUP=[VMGROUP_ID={}, ROLE=r]", "vmgroup"),
         ("vmgroup", 'ROLE=[NAME=r, HOST_AFFINED="0,{}"]', "host"),
-        ("vn", 'VN_MAD=fw SECURITY_GROUPS="0,{}"', "secgroup"),
-        ("vn", "VN_MAD=fw AR=[TYPE=ETHER, SIZE=8, SECURITY_GROUPS={}]", "secgroup"),
         ("vntemplate", "VN_MAD=fw CLUSTER_IDS={}", "cluster"),
         ("vntemplate", "VN_MAD=fw SECURITY_GROUPS={}", "secgroup"),
         ("vrouter", "NIC=[NETWORK_ID={}]", "vn"),
@@ -64,7 +62,9 @@ def test_an_object_shows_that_what_it_names_was_deleted(zone, noun, text, target
     given = parse(f"NAME=holder {text.format(named)}")
     oid = zone.call(f"{noun}.allocate", given, *MORE.get(noun, ()))
     assert warning(zone, noun, oid) == ""
-    zone.call(f"{target}.delete", named, *[False] * (target == "template"))
+    said = told(zone, f"{target}.delete", named, *[False] * (target == "template"))
+    assert "is still used by 1 " in said
+    assert "(holder" in said
     assert warning(zone, noun, oid).endswith("which does not exist")
 
 
@@ -90,7 +90,7 @@ def test_a_body_without_faults_is_not_parsed(zone, monkeypatch):
 
 def test_who_deletes_a_vm_group_is_told_of_its_vms(zone):
     zone.group("ROLE=[NAME=r]"), zone.create("VMGROUP=[VMGROUP_ID=0, ROLE=r]")
-    assert "its 1 VMs" in told(zone, "vmgroup.delete", 0)
+    assert "used by 1 VM" in told(zone, "vmgroup.delete", 0)
 
 
 @pytest.mark.parametrize(("args", "reason"), [("999", "[999]"), ("1", "type BACKUP")])

@@ -131,7 +131,7 @@ def test_it_stays_while_it_has_images_or_vms(known):
     )
     vm = Vm(oid=7, name="off", state=8, stime=1, record=record)
     known.write([vm.insert()])
-    for oid, error in ((1, "is not empty"), (0, "has the disks of VM 7")):
+    for oid, error in ((1, "is not empty"), (0, r"has the disks of 1 VM \(off \[7\]\)")):
         with pytest.raises(Failure, match=f"Cannot delete datastore. Datastore {oid} {error}"):
             known(ONEADMIN, "one.datastore.delete", oid)
     known.write([replace(vm, state=6).update()])

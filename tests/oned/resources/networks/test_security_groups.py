@@ -112,6 +112,10 @@ def test_a_group_can_be_deleted_once_no_vm_has_it(zone):
             zone.admin("secgroup.delete", oid)
     zone.act("terminate-hard")
     assert not zone.wanted().ruleset["ports"]
+    with pytest.raises(Failure, match="used by 1 network"):
+        zone.alice("secgroup.delete", WEB)
+    zone.admin("vn.chown", 0, BOB.uid, BOB.gid)
+    zone.admin("vn.chmod", 0, *[-1] * 6, 1, -1, -1)
     zone.alice("secgroup.delete", WEB)
     zone.vm("NIC=[NETWORK_ID=0]")
     assert not zone.shown("TEMPLATE/NIC/SECURITY_GROUPS", oid=1)

@@ -14,7 +14,6 @@ from oned.console.forms import user_schedules
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Option, Refused, options_of
-from oned.console.views.account import belongings, counted
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import quotas, services
@@ -118,9 +117,13 @@ class Password(_WithPassword):
         return ApiCall("one.user.passwd", self.id, password)
 
     def notes(self) -> list[str]:
-        """Return notes that logins will end, and where oneadmin's password must change too."""
+        """Say that logins and tokens end, and where oneadmin's password must change too."""
         is_own = self.id == self.viewer.uid
-        notes = ["Log in again afterwards." if is_own else "This ends the user's console logins."]
+        notes = [
+            "This ends your logins and deletes your tokens. Log in again afterwards."
+            if is_own
+            else "This ends the user's logins, and deletes their tokens."
+        ]
         if self.id == ONEADMIN:
             notes.append(_OWN_COPY.fit(here()))
         return notes
@@ -171,8 +174,9 @@ class DisableUser(EnableUser):
     NAME = "user-disable"
     TITLE = "Disable"
     WARNING = (
-        "The user is logged out, and can no longer log in. Their VMs keep running. Their backup"
-        " jobs stop, and so do the backups and other actions that they have scheduled, on any VM."
+        "The user is logged out, and can no longer log in. Their tokens are deleted for good. Their"
+        " VMs keep running. Their backup jobs stop, and so do the backups and other actions that"
+        " they have scheduled, on any VM."
     )
 
     async def forecast(self, _call: ApiCall) -> list[str]:
@@ -183,22 +187,13 @@ class DisableUser(EnableUser):
 class DeleteUser(Form):
     NAME = "user-delete"
     TITLE = "Delete"
+    WARNING = "This deletes the user for good, and stops what they have scheduled."
 
     async def load(self) -> None:
-        """Load the objects that the user owns, for the warning.
-
-        Raises ``Failure`` without the ADMIN right, or for the account of Sunstone and OneFlow.
-        """
+        """Raise ``Failure`` without the ADMIN right, or for the account of Sunstone and OneFlow."""
         user = self.viewer.call().load_authorized(User, self.id, Right.ADMIN)
         if user.name == services.NAME:
             raise action_error(f"Sunstone and OneFlow log in as {user.name}, so keep this user")
-        self._objects = await belongings(self.viewer, self.id)
-
-    def warning(self) -> str:
-        """Return the deletion warning, which counts any objects that the user still owns."""
-        left = f" They own {counted(self._objects)}. Choose Transfer ownership first."
-        warning = "This deletes the user for good, and stops what they have scheduled."
-        return warning + left if self._objects else warning
 
     def call(self) -> ApiCall:
         return ApiCall("one.user.delete", self.id)

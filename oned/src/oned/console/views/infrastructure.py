@@ -57,6 +57,7 @@ class NetworkView(ObjectView):
 
     KIND = Network.KIND
     JOINED = ("leases", "shared_leases")
+    SHOWS_USE = True
 
     async def details(self) -> Json:
         """Return the network's summary, settings and ranges, and one page of its leases.

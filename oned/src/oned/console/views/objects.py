@@ -14,6 +14,8 @@ from oned.console.views import summaries
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
 from oned.model.calls import access, wording
+from oned.model.calls.call import Call
+from oned.model.common import dependents
 from oned.model.pools.objects import MODELS, Kind
 from oned.model.tables import orders
 from oned.resources.datastores.model import Datastore
@@ -22,7 +24,9 @@ from oned.resources.images.model import Image
 from oned.resources.markets.model import App
 from oned.resources.secgroups.model import MEMBERS, SecurityGroup
 from oned.resources.templates.vm_templates import VmTemplate
+from oned.resources.vms.model import Vm
 from oned.template import Template
+from oned.transactions import slicing
 
 
 class ObjectView(View):
@@ -31,20 +35,25 @@ class ObjectView(View):
     KIND: ClassVar[Kind]
     RIGHT: ClassVar[Right] = Right.MANAGE
     JOINED: ClassVar[tuple[str, ...]] = ()
+    SHOWS_USE: ClassVar[bool] = False
 
     def stamp(self) -> Hashable:
         """Return a value that changes with the object, or with other tables that the view shows.
 
-        A subclass lists those tables in ``JOINED``.
+        A subclass lists those tables in ``JOINED``. With ``SHOWS_USE``, the pools of its dependents
+        count too, except that of VMs, which changes all the time.
         """
+        dependencies = dependents.DECLARED[self.KIND.type] if self.SHOWS_USE else ()
+        pools = {each.model.KIND.table for each in dependencies} - {Vm.KIND.table}
         changed = self.shared.journal.of(self.KIND.table, self.query.id)
-        return changed, self.viewer.versions(*self.JOINED)
+        return changed, self.viewer.versions(*self.JOINED, *sorted(pools))
 
     async def read(self) -> Json:
         """Return the dict from ``details``, plus ``may_manage``: whether the user may edit the
         object.
 
         If they may, and the object can be shared, ``users`` lists phrases that say who may use it.
+        With ``SHOWS_USE``, they also get ``used_by``, which describes its dependents.
         """
         shown = await self.details()
         call = self.viewer.call()
@@ -53,6 +62,15 @@ class ObjectView(View):
         may_manage = call.may(needed)
         if may_manage and "shared_with" in shown:
             shown["users"] = audience.describe(call, stored) or ["nobody"]
+        if may_manage and self.SHOWS_USE:
+
+            async def describe(own: Call) -> str:
+                """Describe the object's dependents; "" if it has none."""
+                return dependents.describe(own, dependents.find(own, stored))
+
+            shown["used_by"] = await slicing.read(
+                self.viewer.services, call.method, call.caller, describe
+            )
         return shown | {"may_manage": may_manage}
 
     async def details(self) -> Json:
@@ -83,6 +101,7 @@ class ImageView(ObjectView):
 
     KIND = Image.KIND
     JOINED = ("object_references", orders.TABLE)
+    SHOWS_USE = True
 
     async def details(self) -> Json:
         """Return the image's summary, sharing, source, upload state, snapshots and increments."""
@@ -141,25 +160,19 @@ class AppView(ObjectView):
 class SecurityGroupView(ObjectView):
     KIND = SecurityGroup.KIND
     JOINED = (MEMBERS.name,)
+    SHOWS_USE = True
 
     async def details(self) -> Json:
-        """Return the security group's summary, sharing and rules, and whether any VM uses it."""
+        """Return the security group's summary, sharing and rules."""
         group = self.viewer.security_group(self.query.id)
-        is_used = MEMBERS.find(self.viewer.call().reader, group_id=self.query.id, limit=1)
         rules = [summaries.rule_row(it) for it in template_of(group).vectors("RULE")]
         Names(self.viewer).add(rules, network_id="vnet")
-        return (
-            summaries.secgroup_row(group)
-            | sharing(group)
-            | {
-                "is_used": bool(is_used),
-                "rules": rules,
-            }
-        )
+        return summaries.secgroup_row(group) | sharing(group) | {"rules": rules}
 
 
 class VmTemplateView(ObjectView):
     KIND = VmTemplate.KIND
+    SHOWS_USE = True
 
     async def details(self) -> Json:
         """Return the template's summary, sharing and full text, and whether it is for routers."""

@@ -13,6 +13,7 @@ guards         keeps the protective attributes that an update omits
 former_defaults  keeps an unsafe default for the stored objects that depend on it
 sealing        encrypts and decrypts secret attributes
 references     resolves the objects that a template names; ``dangling`` warns of unusable ones
+dependents     answers what uses an object; ``weak_references`` declares what a template names
 acting         creates objects for other users; ``authorship`` tracks who wrote privileged values
 quotas         sets and shows quotas; ``usage`` enforces them, and ``usage_rows`` stores usage
 footprint      limits the database space of a user or group

@@ -148,7 +148,7 @@ class Resource[T: PoolObject]:
         rename_right: needed for ``rename``.
         delete_right: needed for ``delete``.
         self_id: resolves the id -1 to the caller's own object; None if -1 has no meaning.
-        delete_blocker: why an object cannot be deleted now; None when it can.
+        delete_blocker: why an object cannot be deleted, apart from its ``dependents``; or None.
         cascade: further changes for ``delete``. The object's ACL rules are always removed.
         before_update: checks or completes the new template.
         normalize_template: normalizes the object once it has the new template.

@@ -5,7 +5,6 @@ raising ``Failure``. Those that return ``Steps`` are generators, so that the ser
 work.
 """
 
-import re
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -35,6 +34,7 @@ from oned.model.common import (
     authorship,
     checks,
     dangling,
+    dependents,
     guards,
     joins,
     lists,
@@ -428,26 +428,40 @@ def register_rename[T: PoolObject](
 def register_delete[T: PoolObject](registry: Registry, resource: Resource[T]) -> None:
     """Register the method ``one.<noun>.delete(id)``."""
 
-    def delete(call: Call, oid: int) -> Steps[None]:
-        """Delete an object with its ACL rules and dependent data, and run the ``DELETED``
-        callbacks.
-
-        Raise ``Failure`` if the caller lacks the right, or ``resource.delete_blocker`` gives a
-        reason.
-        """
-        target = call.load_authorized(resource.model, oid, resource.delete_right)
-        reason = resource.delete_blocker(call, target)
-        if reason:
-            without_id = re.sub(rf"^\w+ +{target.oid} ", "It ", reason)
-            raise action_error(f"Cannot delete {resource.kind.word}. {reason}", reason=without_id)
-        yield from _remove(draft := Draft(call), resource, target)
+    def steps(call: Call, oid: int) -> Steps[None]:
+        """Delete an object with its ACL rules and side data, and run the ``DELETED`` callbacks."""
+        yield from _remove(draft := Draft(call), resource, call.load(resource.model, oid))
         yield from draft.commit_in_steps()
+
+    remove_in_steps = long_changes.method(steps, is_long="delete" in resource.long_verbs)
+
+    def delete(call: Call, oid: int, *, prepared: str = "") -> int:
+        """Delete an object, warn of what still uses it, and return ``oid``.
+
+        Raise ``Failure`` if the caller lacks the right, or if a dependent or
+        ``resource.delete_blocker`` gives a reason. ``prepared`` is unused.
+        """
+        del prepared
+        target = call.load_authorized(resource.model, oid, resource.delete_right)
+        reason = resource.delete_blocker(call, target) or dependents.obstacle(call, target)
+        dependents.refuse(target, reason)
+        dependents.warn(call, target)
+        return remove_in_steps(call, oid)
+
+    def check_in_slave(call: Call, oid: int) -> str:
+        """Refuse if this zone's own objects prevent the deletion, and otherwise return ""."""
+        target = call.peek(resource.model, oid)
+        if target and call.may(needs(resource.delete_right, target, resource.kind)):
+            if reason := dependents.obstacle(call, target, lambda it: not it.model.KIND.shared):
+                dependents.refuse(target, resource.delete_blocker(call, target) or reason)
+        return ""
 
     registry.write(
         f"one.{resource.noun}.delete",
-        long_changes.method(delete, is_long="delete" in resource.long_verbs),
+        delete,
         integer("id"),
         at_master=resource.is_shared,
+        prepare=check_in_slave if resource.is_shared else None,
         rights=needed(resource.delete_right, resource.kind),
         summary=f"Delete a {resource.kind.word}",
     )

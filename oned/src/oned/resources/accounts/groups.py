@@ -68,14 +68,6 @@ def _warn_of_omitted_mappings(call: Call, group: Group, old: Template) -> None:
         )
 
 
-def _delete_blocker(call: Call, group: Group) -> str | None:
-    """Return why a group cannot be deleted (it is built in or has users), or None."""
-    advice = "Move its users to other groups first."
-    return system_stays(call, group) or (
-        f"Group {group.oid} is not empty. {advice}" if group.users else None
-    )
-
-
 RESOURCE: Resource[Group] = Resource(
     noun="group",
     model=Group,
@@ -84,7 +76,7 @@ RESOURCE: Resource[Group] = Resource(
     update_right=Right.ADMIN,
     delete_right=Right.ADMIN,
     self_id=lambda call: call.caller.gid,
-    delete_blocker=_delete_blocker,
+    delete_blocker=system_stays,
     after_update=_warn_of_omitted_mappings,
     side_table=_LimitsAndVlans(quota_state.GROUPS),
 )

@@ -1,5 +1,6 @@
 """``one.user.*``: creates users, and changes their credentials."""
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import denials, disclosure, passwords, preferences
@@ -18,7 +19,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
-from oned.model.common import quotas, verbs
+from oned.model.common import dependents, quotas, verbs
+from oned.model.common.dependents import Dependency
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
@@ -35,15 +37,19 @@ _DRIVER = types.Choice(
 
 _AUTH_WARNING = "AUTH_WARNING"
 
+_ASK_ANOTHER = "Ask another administrator."
+
 _NAME = names.NAME_LENGTH_MAX
 
 BODY_MAX = 256 * 1024
 """Characters in a user's body, which is read for each of the user's calls."""
 
 
-def _delete_blocker(_call: Call, user: User) -> str | None:
-    """Return why a user cannot be deleted (it is oneadmin), or None."""
-    return "oneadmin cannot be deleted." if user.oid == ONEADMIN else None
+def _delete_blocker(call: Call, user: User) -> str | None:
+    """Return why a user cannot be deleted (it is oneadmin or the caller), or None."""
+    if user.oid == ONEADMIN:
+        return "oneadmin cannot be deleted."
+    return f"This is your own account. {_ASK_ANOTHER}" if user.oid == call.caller.uid else None
 
 
 def _leave_groups(draft: Draft, user: User) -> None:
@@ -76,6 +82,14 @@ RESOURCE: Resource[User] = Resource(
     quota=at_most(BODY_MAX),
     show=_readable,
     side_table=Limits(quota_state.USERS),
+)
+dependents.declare(
+    Dependency(
+        User,
+        ObjectType.GROUP,
+        lambda _call, group: group.users,
+        "Group {oid} is not empty. It has {used}. Move its users to other groups first.",
+    )
 )
 
 
@@ -229,13 +243,16 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
 
 
 def _enable(call: Call, oid: int, enable: bool, *, prepared: str = "") -> int:
-    """Enable a user, or disable it and revoke its tokens. Return ``oid``; refuse oneadmin.
+    """Enable a user, or disable it and revoke its tokens. Return ``oid``.
 
+    Refuses oneadmin, and to disable the caller.
     ``prepared`` is the revocation's ID, if a federation's slave zone has forwarded the call.
     """
     user = call.load_authorized(User, oid, Right.ADMIN)
     if oid == ONEADMIN:
         raise action_error("Cannot enable/disable oneadmin user")
+    if oid == call.caller.uid and not enable:
+        raise action_error(f"You cannot disable your own account. {_ASK_ANOTHER}")
     if enable:
         with Draft(call) as draft:
             revocations.enable(draft, user)

@@ -6,6 +6,7 @@ and sends the result along as ``prepared``.
 
 import msgspec
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
@@ -13,8 +14,19 @@ from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import action_error, internal_error, unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import authorship, checks, ownership, sealing, verbs
+from oned.model.common import (
+    authorship,
+    checks,
+    dependents,
+    ownership,
+    sealing,
+    verbs,
+    weak_references,
+)
+from oned.model.common.dependents import Dependency
+from oned.model.common.weak_references import InText
 from oned.resources.apps import files, jobs
+from oned.resources.images.files import BEING_COPIED
 from oned.resources.markets import app_texts, attributes, federation
 from oned.resources.markets.model import APPS_MAX, App, AppState, AppType, Marketplace
 from oned.resources.markets.records import APPS, PUBLISH
@@ -38,6 +50,19 @@ class _Local(msgspec.Struct):
     size: int = 0
     format: str = ""
     regtime: int = 0
+
+
+def _is_disk_of(_call: Call, name: str, uid: int, app: App) -> bool:
+    """Return True if APP = ``name``, in a disk of user ``uid``'s template app, means ``app``."""
+    return (name, uid) == (app.name, app.uid)
+
+
+weak_references.declare(
+    App, "marketapp", InText(ObjectType.MARKETPLACEAPP, "TEMPLATE/DISK/APP", _is_disk_of)
+)
+dependents.declare(
+    Dependency(App, ObjectType.IMAGE, lambda _call, image: image.app_clones, BEING_COPIED)
+)
 
 
 def register(registry: Registry) -> None:
@@ -223,6 +248,7 @@ def _delete(call: Call, oid: int) -> int:
     If the deletion is already under way, this needs ADMIN, and removes the app without waiting.
     """
     app = call.load_authorized(App, oid, Right.MANAGE)
+    dependents.warn(call, app)
     job = jobs.of(call, oid)
     uses_jobs = jobs.are_used(call, oid)
     with Draft(call) as draft:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
@@ -9,8 +10,9 @@ from oned.model.calls.draft import UPDATED, Draft, save
 from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, verbs
+from oned.model.common import checks, footprint, verbs, weak_references
 from oned.model.common.resource import Resource
+from oned.model.common.weak_references import ById
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.resources.backups.job_runs import members, schedules
 from oned.resources.vm_sets.backupjobs import attributes
@@ -79,6 +81,7 @@ RESOURCE: Resource[BackupJob] = Resource(
     quota=footprint.within(KIND, SIZE_MAX),
     show=_shown,
 )
+weak_references.declare(BackupJob, "backupjob", ById(ObjectType.DATASTORE, "TEMPLATE/DATASTORE_ID"))
 
 
 def register(registry: Registry) -> None:

@@ -14,51 +14,23 @@ from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, sealing, verbs
+from oned.model.common import checks, dependents, sealing, verbs, weak_references
 from oned.model.common.resource import Resource, at_most
+from oned.model.common.weak_references import ById
 from oned.model.pools import search
 from oned.model.pools.objects import MODELS
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import orders, rows
-from oned.model.vm_states import LIVE_VMS, State
+from oned.model.vm_states import State
 from oned.resources import clusters
 from oned.resources.datastores import attributes, repositories, unverified
 from oned.resources.datastores.attributes import MOVED
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
 
-# The index picks the VMs, because reading all bodies of a large zone takes seconds.
-_UNPLACED = rows.search(
-    "vm_pool",
-    f"""SELECT oid FROM {LIVE_VMS}
-    AND NOT EXISTS (SELECT 1 FROM placements WHERE vm = oid AND role = 'home')""",  # noqa: S608
-)
-_PLACED = rows.search("placements", "SELECT vm FROM placements WHERE ds_id = ? LIMIT 1")
 _ORDER_LIKE = rows.search(
     orders.TABLE, "SELECT name FROM open_orders WHERE body LIKE ? OR body LIKE ? LIMIT 1"
 )
-
-
-def _in_use(call: Call, datastore: Datastore) -> str | None:
-    """Return a message if a datastore holds images or a VM's disks, or None if it is empty."""
-    if datastore.images:
-        return f"Datastore {datastore.oid} is not empty. Delete its images first."
-    if datastore.is_system:
-        for (vm_id,) in call.reader.rows(*_PLACED(datastore.oid)):
-            return f"Datastore {datastore.oid} has the disks of VM {vm_id}."
-        unplaced = [int(oid or 0) for (oid,) in call.reader.rows(*_UNPLACED())]
-        vms = MODELS[ObjectType.VM]
-        path = BodyPath(vms.KIND, "HISTORY_RECORDS/HISTORY/DS_ID")
-
-        def is_here(vm: Any) -> bool:
-            """Return True if the VM's current history record names this datastore."""
-            return bool(vm.record and vm.record.ds_id == datastore.oid)
-
-        for vm in search.matching(
-            call.reader, vms, path.written(datastore.oid), is_here, among=unplaced
-        ):
-            return f"Datastore {datastore.oid} has the disks of VM {vm.oid}."
-    return None
 
 
 def _places(datastore: Datastore) -> dict[str, str]:
@@ -106,7 +78,7 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     is_replaced |= datastore.is_backup and datastore.ds_mad != old.ds_mad
     is_moved |= repositories.address(datastore)[1] != repositories.address(old)[1]
     is_replaced |= _fixed(datastore) != _fixed(old)
-    if is_replaced and (reason := _in_use(call, old)):
+    if is_replaced and (reason := dependents.obstacle(call, old)):
         kept = ", ".join((*old.backend.fixed_settings, "TYPE"))
         raise internal_error(f"Cannot update template. {kept} and drivers must stay: {reason}")
     # Activation brings the images of an imported datastore to its storage host.
@@ -173,10 +145,13 @@ RESOURCE: Resource[Datastore] = Resource(
     verbs=("info", "list", "update", "rename", "delete", "chmod", "chown"),
     long_verbs=("rename",),
     schema=attributes.SCHEMA,
-    delete_blocker=_in_use,
     cascade=clusters.leave_all,
     after_update=_updated,
     quota=at_most(4 << 20),
+)
+dependents.declare(clusters.membership(Datastore))
+weak_references.declare(
+    Datastore, "datastore", ById(ObjectType.DATASTORE, "TEMPLATE/COMPATIBLE_SYS_DS")
 )
 
 

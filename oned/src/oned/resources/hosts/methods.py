@@ -9,7 +9,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
-from oned.model.common import verbs
+from oned.model.common import dependents, verbs
 from oned.model.common.resource import Resource
 from oned.model.pools.names import Flaw
 from oned.resources import clusters
@@ -59,12 +59,10 @@ def _name_fault(name: str) -> Flaw | None:
 
 
 def _delete_blocker(call: Call, host: Host) -> str | None:
-    """Return why a host cannot be deleted (it is being fenced, or has VMs), or None."""
+    """Return why a host cannot be deleted (it is being fenced), or None."""
     if fence := fences.load(call.reader, host.oid):
         if any(job.has_orders for job in fence.jobs):
             return f"Can not remove a host while it is being fenced: see 'onehost show {host.oid}'"
-    if host.share["RUNNING_VMS"]:
-        return "Can not remove a host with running VMs. Flush the host first, to move them away"
     return None
 
 
@@ -119,6 +117,7 @@ RESOURCE: Resource[Host] = Resource(
     show_all=_show_all,
     normalize_template=Host.normalize_template,
 )
+dependents.declare(clusters.membership(Host))
 
 
 def register(registry: Registry) -> None:

@@ -13,7 +13,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.calls.reason_codes import ReasonCode
-from oned.model.common import usage, verbs
+from oned.model.common import dependents, usage, verbs
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import orders, rows
 from oned.model.tables.orders import OpenOrder, Target
@@ -22,6 +22,8 @@ from oned.resources.datastores import Datastore
 from oned.resources.images import backups, restore_guard, saved_tpms, uefi_variables, uploads
 from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, SAVE_AS, SOURCE_END, Image, State
+
+BEING_COPIED = "There are {count} active clone operations{names}."
 
 _FORCED = "forced"
 _DISCARDED = "discarded"
@@ -135,7 +137,7 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
             _check_unlocked(stored, force=force)
             delete_backup(draft, draft.edit(Image, oid), force=force)
         return
-    _check_unused(stored, force=force or uploads.waiting_order(call, stored) is not None)
+    _check_unused(call, stored, force=force or uploads.waiting_order(call, stored) is not None)
     restore_guard.require_unused(call, stored)
     keeps_file = stored.read_only or _is_registered(call, stored) or _is_shared(call, stored)
     if keeps_file or (force and stored.state == State.DELETE):
@@ -170,17 +172,9 @@ def delete_backup(draft: Draft, image: Image, *, force: bool = False) -> None:
     image.state = State.DELETE
 
 
-def _check_unused(image: Image, *, force: bool) -> None:
+def _check_unused(call: Call, image: Image, *, force: bool) -> None:
     """Refuse to delete an image that is in use, or that is locked unless ``force`` is set."""
-    if image.vms:
-        raise action_error(
-            f"Cannot delete image. There are {len(image.vms)} VMs using it."
-            " Terminate them, or detach their disks, first."
-        )
-    if image.copies:
-        raise action_error(
-            f"Cannot delete image. There are {image.copies} active clone operations."
-        )
+    dependents.refuse(image, dependents.obstacle(call, image))
     if image.fs == SAVE_AS:
         raise action_error(
             "Cannot delete image. A disk is being saved to it. To cancel that:"

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, Draft, save
@@ -9,10 +10,21 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, boolean, integer, string, template
 from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import footprint, verbs
+from oned.model.common import dependents, footprint, verbs
+from oned.model.common.dependents import Dependency
 from oned.resources.datastores import Datastore
 from oned.resources.images import creation, files, progress, snapshots
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
+
+dependents.declare(
+    Dependency(Image, ObjectType.IMAGE, lambda _call, image: image.clones, files.BEING_COPIED),
+    Dependency(
+        Image,
+        ObjectType.DATASTORE,
+        lambda _call, datastore: datastore.images,
+        "Datastore {oid} is not empty. It has {used}. Delete its images first.",
+    ),
+)
 
 
 def register(registry: Registry) -> None:
@@ -81,6 +93,8 @@ def _delete(call: Call, oid: int, force: bool) -> int:
     """
     with Draft(call) as draft:
         files.delete(draft, oid, force=force)
+        if not (image := call.view(Image, oid)).is_backup:
+            dependents.warn(call, image)
     return oid
 
 

@@ -5,7 +5,9 @@ site.
 """
 
 from functools import partial
+from itertools import islice
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls import long_changes
 from oned.model.calls.access import create
@@ -15,7 +17,8 @@ from oned.model.calls.failures import action_error, internal_error, not_supporte
 from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, sealing, verbs
+from oned.model.common import checks, dependents, footprint, sealing, verbs
+from oned.model.common.dependents import Dependency
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import orders
@@ -69,16 +72,18 @@ def _updated(_call: Call, market: Marketplace, _former: Template) -> None:
     market.template.remove("STATE")
 
 
-def _delete_blocker(call: Call, market: Marketplace) -> str | None:
-    """Return why a marketplace cannot be deleted (it is writable and has apps), or None.
+def _stored_apps(call: Call, market: Marketplace) -> list[int]:
+    """Return the IDs of the apps whose files a marketplace stores; none if it mirrors a site.
 
     As in OpenNebula, apps whose files are being deleted do not count: that needs no marketplace.
     """
-    for oid in market.marketplaceapps if market.is_writable else ():
-        row = orders.load(call.reader, App.KIND.root, oid)
-        if row is None or row.purpose == records.PUBLISH:
-            return f"marketplace  {market.oid} is not empty."  # OpenNebula's two blanks
-    return None
+    stored = (
+        oid
+        for oid in (market.marketplaceapps if market.is_writable else ())
+        if not (row := orders.load(call.reader, App.KIND.root, oid))
+        or row.purpose == records.PUBLISH
+    )
+    return list(islice(stored, dependents.LIMIT))
 
 
 def _cascade(draft: Draft, market: Marketplace) -> Steps[None]:
@@ -98,10 +103,17 @@ RESOURCE: Resource[Marketplace] = Resource(
     schema=attributes.MARKETPLACE,
     before_update=_before_update,
     after_update=_updated,
-    delete_blocker=_delete_blocker,
     cascade=_cascade,
     quota=at_most(64 << 10),
     show=keys.shown,
+)
+dependents.declare(
+    Dependency(
+        App,
+        ObjectType.MARKETPLACE,
+        _stored_apps,
+        "marketplace  {oid} is not empty. It has {used}.",  # OpenNebula's two blanks
+    )
 )
 
 

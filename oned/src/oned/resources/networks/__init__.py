@@ -13,6 +13,7 @@ VLAN and so on.
 - ``links``, ``drivers``, ``vlan_ids``, ``filtering``, ``bandwidth``: validate and complete links.
 - ``overlaps``, ``bridges``: keep tenants out of each other's addresses.
 - ``updates``: tracks which VMs lack a network's latest settings.
+- ``lease_holders``: finds what has leases in a network.
 - ``first_links``: records an imported network's settings before its first update.
 
 A *range cursor* is the index at which the search for a free address begins.

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import KEEP, Right
 from oned.model.accounts.groups import Group
 from oned.model.calls.call import Call
@@ -11,8 +12,17 @@ from oned.model.calls.draft import UPDATED, Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, former_defaults, sealing, verbs
+from oned.model.common import (
+    checks,
+    dependents,
+    footprint,
+    former_defaults,
+    sealing,
+    verbs,
+    weak_references,
+)
 from oned.model.common.resource import Resource
+from oned.model.common.weak_references import ById
 from oned.resources import clusters
 from oned.resources.networks import (
     addresses,
@@ -20,6 +30,7 @@ from oned.resources.networks import (
     definitions,
     filtering,
     first_links,
+    lease_holders,
     links,
     overlaps,
     reservations,
@@ -28,7 +39,7 @@ from oned.resources.networks import (
     views,
     vlan_ids,
 )
-from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
+from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.model import RESERVATIONS, Network
 from oned.template import Template
 from oned.template.schema import nth
@@ -63,10 +74,9 @@ def _apply_update(draft: Draft, network: Network) -> None:
 
 
 def _delete_blocker(call: Call, network: Network) -> str | None:
-    """Return why a network cannot be deleted (it has leases), or None."""
-    is_used = any(StoredLeases(call, network.oid, each).highest() >= 0 for each in network.ranges)
-    advice = "First detach the NICs that use it, release held addresses, and delete reservations"
-    return f"Can not remove a virtual network with leases in use. {advice}" if is_used else None
+    """Return why a network cannot be deleted (it has addresses on hold), or None."""
+    is_held = lease_holders.has_holds(call, network)
+    return f"{lease_holders.IN_USE} First release its held addresses" if is_held else None
 
 
 def _cascade(draft: Draft, network: Network) -> None:
@@ -97,6 +107,14 @@ RESOURCE: Resource[Network] = Resource(
     usage=reservations.quota_usage,
     show=views.in_list,
     show_all=views.all_in_list,
+)
+dependents.declare(clusters.membership(Network), lease_holders.dependency(Network))
+weak_references.declare(
+    Network,
+    "vn",
+    ById(ObjectType.SECGROUP, "TEMPLATE/SECURITY_GROUPS"),
+    ById(ObjectType.SECGROUP, "AR_POOL/AR/SECURITY_GROUPS"),
+    refusal="It is used by {used}. Remove it from their SECURITY_GROUPS first.",
 )
 
 

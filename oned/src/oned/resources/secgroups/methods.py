@@ -2,6 +2,7 @@
 
 from functools import partial
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
@@ -10,14 +11,15 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.slices import QUERY, Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, verbs
+from oned.model.common import checks, footprint, verbs, weak_references
 from oned.model.common.resource import Resource
+from oned.model.common.weak_references import ById
 from oned.model.pools.objects import NO_OID
 from oned.model.pools.paths import BodyFields
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement, rules
 from oned.resources.secgroups.compiled import Compiler
-from oned.resources.secgroups.model import DEFAULT, GENERATIONS, MEMBERS, STATES, SecurityGroup
+from oned.resources.secgroups.model import DEFAULT, GENERATIONS, STATES, SecurityGroup
 from oned.template import Template
 
 SIZE_MAX = 128 * 1024
@@ -26,12 +28,11 @@ _KIND = SecurityGroup.KIND
 _LISTS = BodyFields(_KIND, *(f"{state}_VMS" for state in STATES))
 
 
-def _delete_blocker(call: Call, group: SecurityGroup) -> str | None:
-    """Return why a group cannot be deleted (it is the default, or VMs use it), or None."""
+def _delete_blocker(_call: Call, group: SecurityGroup) -> str | None:
+    """Return why a group cannot be deleted (it is the default), or None."""
     if group.oid == DEFAULT:
         return "The default security group (ID 0) cannot be deleted."
-    is_used = MEMBERS.find(call.reader, group_id=group.oid, limit=1)
-    return "The security group has VMs using it" if is_used else None
+    return None
 
 
 def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> None:
@@ -82,6 +83,7 @@ RESOURCE: Resource[SecurityGroup] = Resource(
     show=lambda call, oid, body: _with_vms(call, [oid], [body])[0],
     show_all=_with_vms,
 )
+weak_references.declare(SecurityGroup, "secgroup", ById(ObjectType.NET, "TEMPLATE/RULE/NETWORK_ID"))
 
 
 def register(registry: Registry) -> None:

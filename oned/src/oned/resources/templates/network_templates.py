@@ -19,9 +19,10 @@ from oned.model.calls.registry import (
     template,
 )
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import acting, authorship, checks, footprint, sealing, verbs
+from oned.model.common import acting, authorship, checks, footprint, sealing, verbs, weak_references
 from oned.model.common.authorship import Authorship
 from oned.model.common.resource import Resource
+from oned.model.common.weak_references import ById
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.resources import clusters
@@ -91,6 +92,13 @@ RESOURCE: Resource[NetworkTemplate] = Resource(
     authorship=_AUTHORSHIP,
     after_update=_check,
     quota=footprint.within(KIND, 2 * SIZE_MAX),
+)
+weak_references.declare(
+    NetworkTemplate,
+    "vntemplate",
+    ById(ObjectType.CLUSTER, "TEMPLATE/CLUSTER_IDS"),
+    ById(ObjectType.SECGROUP, "TEMPLATE/SECURITY_GROUPS"),
+    ById(ObjectType.SECGROUP, "TEMPLATE/AR/SECURITY_GROUPS"),
 )
 
 

@@ -11,7 +11,7 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import UPDATED, Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
 from oned.model.calls.registry import (
     WHOLE_REQUEST,
@@ -30,22 +30,25 @@ from oned.model.common import (
     authorship,
     checks,
     dangling,
+    dependents,
     footprint,
     ownership,
     restrictions,
     sealing,
     verbs,
+    weak_references,
 )
 from oned.model.common.authorship import Authorship
 from oned.model.common.lists import Stream
 from oned.model.common.resource import Resource
+from oned.model.common.weak_references import ById, ByName, InText
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.resources import images
 from oned.resources.images import Image
 from oned.resources.markets import app_texts
 from oned.resources.markets.model import App, Marketplace
-from oned.resources.templates import template_details
+from oned.resources.templates import own_images, template_details
 from oned.resources.templates.service_owners import for_service_owner
 from oned.resources.vms import attributes
 from oned.resources.vms.contextualization import authorized_keys
@@ -53,7 +56,7 @@ from oned.resources.vms.definition import allocation, client_saves, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.scheduler import explanation
-from oned.resources.vms.storage import disks
+from oned.resources.vms.storage import disks, file_images
 from oned.template import Template, Vector
 
 KIND = Kind(
@@ -143,6 +146,20 @@ RESOURCE: Resource[VmTemplate] = Resource(
     authorship=AUTHORSHIP,
 )
 ownership.CHOWNED.of(VmTemplate)(authorized_keys.warn_after_chown)
+UPDATED.of(VmTemplate)(own_images.adopt)
+weak_references.declare(
+    VmTemplate,
+    "template",
+    ById(ObjectType.IMAGE, "TEMPLATE/DISK/IMAGE_ID"),
+    ById(ObjectType.VMGROUP, "TEMPLATE/VMGROUP/VMGROUP_ID"),
+    *weak_references.OF_NICS,
+    ByName(ObjectType.IMAGE, "DISK", "IMAGE"),
+    ByName(ObjectType.NET, "NIC", "NETWORK"),
+    ByName(ObjectType.NET, "NIC_ALIAS", "NETWORK"),
+    ByName(ObjectType.NET, "PCI", "NETWORK"),
+    ByName(ObjectType.VMGROUP, "VMGROUP", "VMGROUP"),
+    InText(ObjectType.IMAGE, "TEMPLATE/OS|CONTEXT/KERNEL_DS|INITRD_DS|FILES_DS", file_images.names),
+)
 
 
 def _flag(name: str) -> Parameter:
@@ -197,7 +214,7 @@ def register(registry: Registry) -> None:
         _delete,
         *(integer("id"), _flag("recursive")),
         rights=manage,
-        summary="Delete a VM template; if recursive, also those of its images that can be deleted",
+        summary="Delete a VM template; if recursive, also the unused images that were made for it",
     )
     registry.write(
         "one.template.chmod",
@@ -234,6 +251,7 @@ def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
     spec.check_template(new, vouched)
     with Draft(call) as draft:
         stored = insert(draft, new.get("NAME"), new, is_trusted=call.caller.is_admin or is_copied)
+        own_images.adopt(draft, stored, app_id)
     return stored.oid
 
 
@@ -275,6 +293,7 @@ def insert(draft: Draft, name: str, new: Template, *, is_trusted: bool) -> VmTem
     created = draft.insert(call.own(VmTemplate(name=name, regtime=call.now, template=new)))
     check_quota(created)
     AUTHORSHIP.record(draft, created, is_trusted=is_trusted)
+    own_images.record_new(draft, created)
     return created
 
 
@@ -308,6 +327,7 @@ def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool)
             )
             values = checks.given(disk, without=_NAMING_IMAGE) | {"IMAGE_ID": str(clone.oid)}
         made.template.add("DISK", Vector(values))
+    own_images.record_new(draft, made)
 
 
 @for_service_owner
@@ -441,15 +461,15 @@ def _image_ids(call: Call, found: VmTemplate) -> list[int]:
 def _delete(call: Call, oid: int, recursive: bool) -> int:
     """Delete template ``oid``, and return ``oid``.
 
-    With ``recursive``, also start deleting its images. Images that are in use, or that the caller
-    may not delete, are skipped silently.
+    With ``recursive``, also start deleting the images that were made for it, unless something else
+    uses them. A warning names each image that stays.
     """
     vm_template = call.load_authorized(VmTemplate, oid, Right.MANAGE)
+    dependents.warn(call, vm_template)
     with Draft(call) as draft:
         verbs.remove(draft, RESOURCE, vm_template)
-        for image_id in _image_ids(call, vm_template) if recursive else ():
-            with suppress(Failure):  # one that is in use, or not the caller's, stays
-                images.delete(draft, image_id)
+        if recursive:
+            own_images.delete(draft, vm_template)
     return oid
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
@@ -10,8 +11,9 @@ from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, verbs
+from oned.model.common import checks, footprint, verbs, weak_references
 from oned.model.common.resource import Resource
+from oned.model.common.weak_references import ById
 from oned.model.pools.objects import NO_OID
 from oned.resources.vmgroups import rules
 from oned.resources.vmgroups.model import MEMBERS, Role, VmGroup
@@ -64,10 +66,8 @@ def _validator(call: Call, uid: int, oid: int) -> Callable[[VmGroup], None]:
 
 
 def _delete_members(draft: Draft, group: VmGroup) -> None:
-    """Delete a deleted group's membership rows, with a warning if any. The VMs stay."""
-    if members := draft.find(MEMBERS, group_id=group.oid):
-        draft.call.warn(f"The group's rules no longer apply to its {len(members)} VMs")
-    for member in members:
+    """Delete a deleted group's membership rows. The VMs stay."""
+    for member in draft.find(MEMBERS, group_id=group.oid):
         draft.replace(MEMBERS, member[:2], member, None)
 
 
@@ -80,6 +80,12 @@ RESOURCE: Resource[VmGroup] = Resource(
     quota=_validator,
     cascade=_delete_members,
     show=_with_members,
+)
+weak_references.declare(
+    VmGroup,
+    "vmgroup",
+    ById(ObjectType.HOST, "ROLES/ROLE/HOST_AFFINED"),
+    ById(ObjectType.HOST, "ROLES/ROLE/HOST_ANTI_AFFINED"),
 )
 
 

@@ -41,6 +41,7 @@ affinity           applies the rules of a VM group to hosts
 ha                 restarts the VMs of a host that has failed
 operations         one module for each kind of operation
 scheduler          chooses hosts, datastores and networks
+dependencies       what VMs use, and so keep from being deleted
 methods            the API, and what the leader starts through it: due actions and backups
 """
 

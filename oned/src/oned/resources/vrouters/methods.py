@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls import long_changes
 from oned.model.calls.access import create, needs
@@ -12,10 +13,20 @@ from oned.model.calls.failures import Code, Failure, action_error, internal_erro
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, ownership, usage, verbs
+from oned.model.common import (
+    checks,
+    dependents,
+    footprint,
+    ownership,
+    usage,
+    verbs,
+    weak_references,
+)
 from oned.model.common.resource import Resource
+from oned.model.common.weak_references import ById
 from oned.model.pools.objects import NO_OID
 from oned.model.vm_states import State
+from oned.resources.networks import lease_holders
 from oned.resources.templates import vm_templates
 from oned.resources.templates.service_owners import for_service_owner
 from oned.resources.vm_sets.vrouters import interfaces
@@ -105,6 +116,13 @@ RESOURCE: Resource[VirtualRouter] = Resource(
     delete_blocker=_locked_vm,
     cascade=_tear_down,
 )
+weak_references.declare(
+    VirtualRouter,
+    "vrouter",
+    ById(ObjectType.TEMPLATE, "TEMPLATE/TEMPLATE_ID"),
+    *weak_references.OF_NICS,
+)
+dependents.declare(lease_holders.dependency(VirtualRouter))
 
 
 def register(registry: Registry) -> None:

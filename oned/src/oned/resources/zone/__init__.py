@@ -9,7 +9,6 @@ Begin with ``zones``, which has the zone object and adds and removes servers.
 - ``credentials`` turns on the protection of credentials at rest
 - ``audit`` searches the audit trail, and ``backup_reports`` stores the status of backups
 - ``journals`` selects the obsolete journals of a host
-- ``weak_references`` finds references to deleted objects
 - ``database`` serves ``onedb``, and ``unsupported`` refuses raw SQL
 - ``activation`` takes over the hosts of a zone that was imported from OpenNebula
 - ``restores`` compares a restored zone with its hosts, and ``reclaiming`` updates the database for

@@ -95,7 +95,7 @@ def test_nothing_changes_under_a_thin_clone(known):
     for method, error in (("delete", "1 VMs using it"), ("persistent", "state USED")):
         with pytest.raises(Failure, match=error):
             known(ONEADMIN, f"one.image.{method}", 0, True)
-    for oid, error in ((1, "must stay shared while VM 0"), (SHARED, "has the disks of VM 0")):
+    for oid, error in ((1, "must stay shared while VM 0"), (SHARED, "has the disks of 1 VM")):
         with pytest.raises(Failure, match=error):
             configure(known, "TM_MAD=ssh IMAGES_MOVED=YES", oid)
 

@@ -1,12 +1,12 @@
 """Declares ``onetemplate``, which manages VM templates.
 
-``commands`` adds ``instantiate`` and ``delete``. ``user_inputs`` prompts for the values that a
-template needs, and ``deleting`` reports the images that outlive one.
+``commands`` adds ``instantiate``. ``user_inputs`` prompts for the values that a template needs.
 """
 
 from oned.cli.declare import ownership, vm_options
 from oned.cli.declare.parameters import Argument, Flag
 from oned.cli.declare.program import (
+    DELETE,
     RENAME,
     UPDATE,
     Column,
@@ -19,6 +19,9 @@ from oned.cli.declare.program import (
 from oned.cli.declare.values import local_time
 
 RECURSIVE = Flag("-R", "--recursive", "Do the same to the images of its disks")
+_WITH_OWN_IMAGES = Flag(
+    "-R", "--recursive", "Also delete the unused images that were made for it; list the others"
+)
 
 PROGRAM = Program(
     noun="template",
@@ -52,6 +55,7 @@ PROGRAM = Program(
         ),
         UPDATE,
         RENAME,
+        DELETE._replace(parameters=(_WITH_OWN_IMAGES,)),
         ownership.CHGRP,
         ownership.CHOWN,
         ownership.CHMOD._replace(parameters=(*ownership.CHMOD.parameters, RECURSIVE)),

@@ -1,4 +1,4 @@
-"""Builds ``onetemplate``, and adds ``delete`` and ``instantiate``, which creates VMs."""
+"""Builds ``onetemplate``, and adds ``instantiate``, which creates VMs."""
 
 import functools
 
@@ -7,14 +7,13 @@ lazy from lxml.etree import _Element
 from oned.cli.command import argument
 from oned.cli.declare import vm_options
 from oned.cli.declare.parameters import Flag, Option, TemplateFile, integer
-from oned.cli.programs.onetemplate import PROGRAM, RECURSIVE
+from oned.cli.programs.onetemplate import PROGRAM
 from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource
 from oned.cli.toolkit.wait_options import waitable
-lazy from oned.cli.programs.onetemplate.deleting import delete_with_images
 lazy from oned.cli.programs.onetemplate.user_inputs import answer
 lazy from oned.cli.toolkit.placement import print_placement
 lazy from oned.cli.toolkit.session import Session
@@ -33,26 +32,6 @@ _OPTIONS = (
 )
 
 onetemplate = build(PROGRAM)
-
-
-@onetemplate.command("delete")
-@argument("identity", metavar="range|templateid_list")
-@inputs.takes(RECURSIVE)
-@connected
-def delete(session: Session, identity: str, typed: inputs.Words) -> None:
-    """Delete VM templates.
-
-    With --recursive, images that cannot be deleted stay, such as one that a VM uses. They are
-    listed on standard error, and the exit code is still 0.
-    """
-
-    def delete_one(oid: int) -> None:
-        if RECURSIVE.name in typed:
-            delete_with_images(session, oid)
-        else:
-            session.call("one.template.delete", oid, False)
-
-    session.act(_TEMPLATE, session.identify_all(_TEMPLATE, identity), "deleted", delete_one)
 
 
 @onetemplate.command("instantiate")

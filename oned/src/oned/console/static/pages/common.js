@@ -48,6 +48,7 @@ export const ownerFacts = (it) => ({
   ID: it.id, Owner: it.owner, Group: it.group_name,
   "Shared with": it.users ? it.users.map((text) => h("div.text", text)) : { everybody: "Everybody", group: "Its group" }[it.shared_with],
   Lock: it.lock && "Locked",
+  "In use": it.used_by !== undefined && (it.used_by ? h("div.text", `By ${it.used_by}`) : "No"),
 });
 
 export const factsCard = (...content) => h("div.card", { "data-key": "facts" }, content);

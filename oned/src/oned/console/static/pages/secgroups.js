@@ -34,7 +34,7 @@ export const secgroup = {
     };
     return [
       heading(main.name, { parent: ["secgroups", "Security groups"], detail: main.description }, main.may_manage && ownerButtons("secgroup", main, "secgroups")),
-      factsCard(facts({ ...ownerFacts(main), "In use": main.is_used ? "Yes" : "No" })),
+      factsCard(facts(ownerFacts(main))),
       card("Rules",
         main.may_manage && button("Add rule", "secgroup-rule", { style: "small.corner" }),
         h("p.muted", "An interface passes what any rule of any of its groups allows. A change applies to running VMs too."),

@@ -6,13 +6,14 @@ vector in the VM's TEMPLATE, which users cannot write.
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 
 from oned.agent.protocol import CONTEXT_FILE, CONTEXT_SCRIPT, VmFile
 from oned.agent.protocol.context_cd import NAME_BYTES_MAX
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error, unauthorized
-from oned.model.common import checks
+from oned.model.calls.failures import Failure, internal_error, unauthorized
+from oned.model.common import checks, weak_references
 from oned.model.common.authorship import host_paths
 from oned.model.vm_states import State
 from oned.resources import images
@@ -202,6 +203,13 @@ def named_in(template: Template) -> Iterator[dict[str, str]]:
     """
     for name, item in (("OS", "KERNEL_DS"), ("OS", "INITRD_DS"), (_CONTEXT, "FILES_DS")):
         yield from _parse((template.vector(name) or Vector()).get(item, ""), {})
+
+
+def names(call: Call, text: str, uid: int, image: Image) -> bool:
+    """Return True if a KERNEL_DS, INITRD_DS or FILES_DS of user ``uid`` names ``image``."""
+    with suppress(Failure):
+        return any(weak_references.resolves_to(call, it, uid, image) for it in _parse(text, {}))
+    return False
 
 
 def _references(vm: Vm, text: str) -> Iterator[dict[str, str]]:

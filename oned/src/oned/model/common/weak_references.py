@@ -1,0 +1,233 @@
+"""Declares the references that are only written in an object, and follows them in both directions.
+
+The target of a *weak* reference keeps no record of it, and need not exist. One declaration gives
+the object's warnings about missing targets (``dangling``), and finds the objects that name a target
+(``dependents``). For that, SQL searches their pool in slices, and only the hits are examined.
+"""
+
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from itertools import islice
+from typing import Any
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls import access
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
+from oned.model.calls.slices import QUERY, UNPARSED, Steps
+from oned.model.common import dangling, dependents, references
+from oned.model.common.dependents import Dependency
+from oned.model.pools import objects
+from oned.model.pools.names import NAME_LENGTH_MAX
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables import rows
+from oned.template import Vector
+from oned.template.xml import parse_stored
+
+# ruff: noqa: S608  # the names of tables are constants
+
+_VALUES_MAX = 1024
+"""The most values of one attribute in one object that are checked."""
+_VECTORS_MAX = 32
+"""The most vectors of one name that get a warning."""
+_GROUPS_MAX = 32
+_WINDOW = 32
+"""The objects that one query searches."""
+_ID = re.compile(r"(?<![-0-9])[0-9]{1,10}(?![0-9])")
+_LIST = re.compile(r"[-0-9, ]{1,400}")
+_MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {}) ORDER BY 1"
+_NEXT = (
+    "SELECT max(oid), sum(size) FROM (SELECT oid, length(CAST(body AS BLOB)) AS size FROM {}"
+    f" WHERE oid > ? ORDER BY oid LIMIT {_WINDOW})"
+)
+_HITS = (
+    "SELECT oid, uid, body FROM {} WHERE oid > ? AND oid <= ?"
+    " AND (instr(body, ?) OR instr(body, ?)) ORDER BY oid"
+)
+
+
+@dataclass(frozen=True)
+class ById:
+    """The IDs, or lists of IDs, at an XML path such as ``TEMPLATE/DISK/IMAGE_ID``."""
+
+    on: ObjectType
+    path: str
+
+    def ids(self, kind: Kind, body: str) -> set[int]:
+        """Return the IDs in the first ``_VALUES_MAX`` values at the path."""
+        texts = objects.path_in(kind.type, self.path).texts(body)[:_VALUES_MAX]
+        return {int(oid) for text in texts if _LIST.fullmatch(text) for oid in _ID.findall(text)}
+
+    def names(self, _call: Call, kind: Kind, body: str, _uid: int, target: PoolObject) -> bool:
+        """Return True if ``body`` has the ID of ``target`` at the path."""
+        return target.oid in self.ids(kind, body)
+
+
+@dataclass(frozen=True)
+class ByName:
+    """The vectors, such as DISK, that name their target by the item ``key`` and its owner."""
+
+    on: ObjectType
+    vector: str
+    key: str
+
+    def named(self, kind: Kind, body: str, most: int) -> Iterator[tuple[int, dict[str, str]]]:
+        """Yield the position and items of each of the first ``most`` vectors that has a name."""
+        stored = objects.path_in(kind.type, f"TEMPLATE/{self.vector}").elements(body)
+        for number, attribute in enumerate(parse_stored("".join(islice(stored, most)))):
+            pairs = attribute.value.items() if isinstance(attribute.value, Vector) else ()
+            items = {item: value for item, value in pairs if 0 < len(value) <= NAME_LENGTH_MAX}
+            if name := items.get(self.key) or items.get(f"{self.key}_NAME"):
+                yield number, {**items, self.key: name}
+
+    def names(self, call: Call, kind: Kind, body: str, uid: int, target: PoolObject) -> bool:
+        """Return True if a vector names ``target``. Without an owner, it means user ``uid``'s."""
+        path = objects.path_in(kind.type, f"TEMPLATE/{self.vector}/{self.key}|{self.key}_NAME")
+        return target.name in path.texts(body) and any(
+            resolves_to(call, items, uid, target)
+            for _, items in self.named(kind, body, _VALUES_MAX)
+        )
+
+    def dangling(self, call: Call, kind: Kind, body: str) -> Iterator[str]:
+        """Yield a warning for each missing object that a vector names together with its owner.
+
+        A name without an owner depends on the instantiating user, so it is not checked.
+        """
+        owners = f"{self.key}_UID", f"{self.key}_UNAME"
+        if not objects.path_in(kind.type, f"TEMPLATE/{self.vector}/{'|'.join(owners)}").first(body):
+            return
+        target = objects.MODELS[self.on].KIND
+        for number, items in self.named(kind, body, _VECTORS_MAX):
+            try:
+                if items.keys() & owners:
+                    references.find_id(call, target, items, call.caller.uid)
+            except Failure:
+                name = items[self.key]
+                yield f"{self.vector} {number} names {target.word} {name}, which does not exist"
+
+
+@dataclass(frozen=True)
+class InText:
+    """The texts at an XML path that name targets in a syntax of their own.
+
+    Attributes:
+        is_named: takes the call, a text, the ID of the text's owner, and a target.
+    """
+
+    on: ObjectType
+    path: str
+    is_named: Callable[[Call, str, int, Any], bool]
+
+    def names(self, call: Call, kind: Kind, body: str, uid: int, target: PoolObject) -> bool:
+        """Return True if a text at the path names ``target``."""
+        texts = objects.path_in(kind.type, self.path).texts(body)[:_VALUES_MAX]
+        return any(self.is_named(call, text, uid, target) for text in texts)
+
+
+type Reference = ById | ByName | InText
+
+DECLARED: dict[type[PoolObject], tuple[Reference, ...]] = {}
+"""The weak references of each model; ``oned.resources.catalogue`` imports all."""
+
+_NICS = "TEMPLATE/NIC|NIC_ALIAS|NIC_DEFAULT|PCI"
+OF_NICS = (
+    ById(ObjectType.NET, f"{_NICS}/NETWORK_ID"),
+    ById(ObjectType.SECGROUP, f"{_NICS}/SECURITY_GROUPS"),
+)
+"""What the NICs in a template name by ID."""
+
+
+def declare(
+    model: type[PoolObject],
+    noun: str,
+    *named: Reference,
+    refusal: str = "",
+    instead: Iterable[Dependency] = (),
+) -> None:
+    """Register the weak references of ``model``, whose methods are ``one.<noun>.*``.
+
+    With a ``refusal``, they prevent the deletion of their targets: see ``Dependency``. A dependency
+    in ``instead`` replaces the search for its type of target, which a large pool must not need.
+    """
+    DECLARED[model] = named
+    dangling.declare(model, noun, partial(_dangling, model.KIND, named))
+    by_type = {
+        on: Dependency(
+            model,
+            on,
+            partial(_find, model.KIND, [each for each in named if each.on is on]),
+            refusal,
+            is_one_sided=True,
+        )
+        for on in dict.fromkeys(each.on for each in named)
+    }
+    dependents.declare(*(by_type | {each.on: each for each in instead}).values())
+
+
+def resolves_to(call: Call, items: Mapping[str, str], uid: int, target: PoolObject) -> bool:
+    """Return True if the items of user ``uid``'s vector, such as a DISK, mean ``target``."""
+    with suppress(Failure):
+        return references.find_id(call, target.KIND, items, uid) == target.oid
+    return False
+
+
+def _find(kind: Kind, named: Collection[Reference], call: Call, target: PoolObject) -> list[int]:
+    """Return the IDs of the objects of ``kind`` that name ``target``, except for itself.
+
+    Changes during the search may be missed. That is harmless: they could as well come afterwards.
+    """
+    table = kind.table
+    window, hits = (rows.loose(table, sql.format(table)) for sql in (_NEXT, _HITS))
+    digits = str(target.oid)
+    name = digits if all(isinstance(each, ById) for each in named) else target.name
+
+    def search(own: Call) -> Steps[list[int]]:
+        """Search ``_WINDOW`` objects with each query, and yield its cost and that of each hit."""
+        ids = []
+        after: Any = -1
+        while (extent := own.reader.rows(*window(after))[0])[0] is not None:
+            found: Any = own.reader.rows(*hits(after, extent[0], digits, name))
+            yield 2 * QUERY + int(extent[1] or 0) // UNPARSED
+            for oid, uid, body in found:
+                if any(each.names(own, kind, body, uid, target) for each in named):
+                    ids.append(oid)
+                yield QUERY + len(body) // 4
+            after = extent[0]
+        return [oid for oid in ids if (kind, oid) != (target.KIND, target.oid)]
+
+    return call.sliced(("naming", table, target.KIND.type, target.oid, name), search)
+
+
+def _dangling(kind: Kind, named: Collection[Reference], call: Call, body: str) -> Iterator[str]:
+    """Yield a warning for each object that ``body`` names and that does not exist.
+
+    Security groups that the caller may not use are reported too.
+    """
+    referenced: dict[tuple[str, ObjectType], set[int]] = {}
+    for each in named:
+        if isinstance(each, ById) and (numbers := each.ids(kind, body)):
+            referenced.setdefault((each.path.rpartition("/")[2], each.on), set()).update(numbers)
+    for (name, object_type), numbers in referenced.items():
+        target = objects.MODELS[object_type].KIND
+        ids = sorted(numbers)
+        query = rows.loose(target.table, _MISSING.format(target.table))
+        for (oid,) in call.reader.rows(*query(str(ids))):
+            yield f"{name} has {target.word} {oid}, which does not exist"
+        if object_type is ObjectType.SECGROUP and not call.caller.is_admin:
+            for oid in _forbidden(call, target, ids[:_GROUPS_MAX]):
+                yield f"{name} has {target.word} {oid}, which you may not use"
+    for each in named:
+        if isinstance(each, ByName):
+            yield from each.dangling(call, kind, body)
+
+
+def _forbidden(call: Call, kind: Kind, ids: list[int]) -> Iterator[int]:
+    """Yield the IDs of those of these objects that exist, and that the caller may not use."""
+    for oid in ids:
+        stored = objects.read_body(call.reader, kind, oid)
+        if stored and not call.may(access.needs(Right.USE, stored[0], kind)):
+            yield oid
