@@ -107,7 +107,9 @@ class Cloud:
         driver = "kvm" if self.lab.settings.kvm else "qemu"
         hosts = [self.ensure("host", one.address, "", driver, driver, -1) for one in self.lab.hosts]
         addresses = f"AR = [TYPE = IP4, IP = {self.lab.address(100)}, SIZE = 150]"
-        self.ensure("vn", NAME, f"VN_MAD = bridge\nBRIDGE = br0\n{addresses}", -1)
+        # Tests reach any port of their guests. Those of firewalls make networks of their own.
+        link = "VN_MAD = bridge\nBRIDGE = br0\nBRIDGE_FILTERING = NO"
+        self.ensure("vn", NAME, f"{link}\n{addresses}", -1)
         for host in hosts:
             self._wait_for_state("host", host, HOST_MONITORED)
         self._wait_until_measured(self._datastore())

@@ -20,9 +20,9 @@ MUTANTS = (
         "The copy of a VM has no security group that was detached from it.",
         (
             Edit(
-                "oned.resources.vms.network.security",
-                "if instead else set(offered)",
-                "if False else set(offered)",
+                "oned.resources.vms.network.nic_groups",
+                "ids = own if instead else",
+                "ids = own if False else",
             ),
         ),
         runs=SERIES,

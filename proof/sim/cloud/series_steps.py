@@ -147,7 +147,9 @@ class Steps:
         old = self.firewalls[vm.oid][nic]
         verb = "detachsg" if group in old.groups else "attachsg"
         if self._call(f"vm.{verb}", vm.oid, nic, int(group)) is not None:
-            self.firewalls[vm.oid][nic] = old._replace(groups=old.groups ^ {group})
+            # Without its last own group, a NIC gets default again.
+            groups = old.groups ^ {group} or frozenset("0") - {group}
+            self.firewalls[vm.oid][nic] = old._replace(groups=groups)
 
     # --- snapshots ---------------------------------------------------------------------
 

@@ -27,7 +27,7 @@ _DRIVERS = {
     THIN: "fs_lvm_ssh LVM_THIN_ENABLE = YES",
 }
 _NETWORK = (
-    'NAME = "net"\nVN_MAD = "bridge"\nBRIDGE = "br0"\n'
+    'NAME = "net"\nVN_MAD = "bridge"\nBRIDGE = "br0"\nBRIDGE_FILTERING = NO\n'
     'AR = [ TYPE = "IP4", IP = "10.0.0.1", SIZE = 4 ]'
 )
 

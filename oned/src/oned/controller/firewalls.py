@@ -20,12 +20,12 @@ from oned.controller.drivers.interface import Connection, Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model import activation
-from oned.model.calls.slices import Paced
+from oned.model.calls.slices import Paced, Steps
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts import outlines
 from oned.resources.networks.model import Network
-from oned.resources.secgroups import enforcement
-from oned.resources.secgroups.compiled import Addresses, Compiler, Group, Key
+from oned.resources.secgroups import enforcement, peers
+from oned.resources.secgroups.compiled import Compiled, Compiler, Key
 from oned.resources.secgroups.enforcement import Wanted
 from oned.resources.secgroups.model import (
     GENERATIONS,
@@ -35,6 +35,7 @@ from oned.resources.secgroups.model import (
     Ports,
     SecurityGroup,
 )
+from oned.resources.secgroups.peers import Peers
 from oned.resources.vms.network import closed_nics
 from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import pause
@@ -45,6 +46,10 @@ PAUSE_SECONDS = 0.2
 ANSWER_SECONDS = 130.0
 GATHER_SECONDS = 0.2
 """The longest that a confirmation of ports waits for those of other hosts."""
+PEERS_SECONDS = 0.5
+"""The pause before peers are read again, so that VMs that start together are sent together."""
+PEERS_HOST_SECONDS = 0.02
+"""The pause for each host that gets new peers. So a large zone gets them later, at no more cost."""
 PORTS_PER_ENTRY = 64
 GROUPS_PER_ENTRY = 256
 
@@ -98,7 +103,10 @@ class Firewalls:
         """Paces the starts of background builds. The build for an order starts at once."""
         self._next_slice = asyncio.Lock()
         """Paces the later slices of all builds."""
-        self._compiled: WeakValueDictionary[Key, Group | Addresses] = WeakValueDictionary()
+        self._compiled: WeakValueDictionary[Key, Compiled] = WeakValueDictionary()
+        self._peers: dict[int, Peers] = {}
+        """The latest peers of the networks in use, which this keeps in ``_compiled``."""
+        self._stale_peers = set[int]()
 
     async def load(self) -> None:
         """Start the task that keeps a host's rule set current, for each host that still lacks one.
@@ -122,6 +130,10 @@ class Firewalls:
         if change.table not in (_GROUPS, _NETWORKS):
             if row := before or after:
                 self._outdate(int(row["host_id"] or 0))
+            if change.table == PORTS.name:
+                self._stale_peers |= peers.networks_in(f"{before.get('body')} {after.get('body')}")
+                if self._stale_peers and "peers" not in self._tasks:
+                    self._tasks.start("peers", self._follow_peers)
             return
         key = change.table, int(change.key or 0)
         self._compiled.pop(key, None)
@@ -202,12 +214,54 @@ class Firewalls:
         former = firewall.compiler
         firewall.compiler = Compiler(call, self._compiled)
         firewall.left_out = set()
-        paced = Paced(enforcement.build(call, host_id, firewall.compiler, firewall.left_out))
+        wanted = await self._paced(
+            enforcement.build(call, host_id, firewall.compiler, firewall.left_out)
+        )
+        del former  # it kept its objects in the weak cache until now
+        return wanted
+
+    async def _paced[T](self, steps: Steps[T]) -> T:
+        """Run ``steps`` and return their result, yielding to the event loop between slices."""
+        paced = Paced(steps)
         for _ in paced:
             async with self._next_slice:  # one slice per loop iteration, however many hosts wait
                 await pause()
-        del former  # it kept its objects in the weak cache until now
         return paced.result
+
+    async def _follow_peers(self) -> None:
+        """Refresh the peers of each network whose ports have changed, until there is none.
+
+        Builds use the cached peers meanwhile, so no order waits for this.
+        """
+        while self._stale_peers:
+            await asyncio.sleep(PEERS_SECONDS)
+            for network_id in sorted(self._stale_peers):
+                self._stale_peers.discard(network_id)
+                try:
+                    await self._refresh_peers(network_id)
+                except Exception:
+                    self._stale_peers.add(network_id)  # for the task's next attempt
+                    raise
+
+    async def _refresh_peers(self, network_id: int) -> None:
+        """Read a network's peers again, and outdate the rule sets that have other ones."""
+        key = peers.cache_key(network_id)
+        if not any(
+            it.compiler and (it.wanted is None or key in it.compiler.used)  # None: in a build
+            for it in self._hosts.values()
+        ):
+            self._peers.pop(network_id, None)
+            self._compiled.pop(key, None)
+            return
+        call = self._changes.read(lambda current_call: current_call)
+        fresh = await self._paced(peers.find(call, network_id))
+        self._peers[network_id] = self._compiled[key] = fresh
+        for host_id, firewall in list(self._hosts.items()):
+            if firewall.compiler is None or firewall.is_outdated:
+                continue
+            if firewall.wanted is None or fresh.differ_from(firewall.wanted.ruleset):
+                self._outdate(host_id)
+                await asyncio.sleep(PEERS_HOST_SECONDS)
 
     async def _reconcile(self, host_id: int) -> None:
         """Send a host its rule set whenever it may have another one, until it needs none.

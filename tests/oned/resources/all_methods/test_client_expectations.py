@@ -9,7 +9,7 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
 from oned.resources.vms.network import security
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 
 BACKUPS = "NAME=backups TYPE=BACKUP_DS DS_MAD=dummy TM_MAD=dummy"
 
@@ -94,5 +94,6 @@ def test_unleased_ipv6_items_are_shown_but_not_usable(inventory):
     shown = etree.fromstring(inventory(ALICE, "one.vm.info", vm.oid, False))
     assert shown.findtext("TEMPLATE/NIC/IP6_GLOBAL") == "2001:0db8::3"
     assert shown.findtext("TEMPLATE/CONTEXT/ETH0_IP6") == "fd00::7"
-    assert "fd00::7" in security.ports(vm)
-    assert "2001:" not in security.ports(vm)
+    ports = security.ports(new_call(inventory, ONEADMIN), vm)
+    assert "fd00::7" in ports
+    assert "2001:" not in ports

@@ -88,7 +88,7 @@ def test_rules_are_in_force_only_when_the_host_has_confirmed_them(zone):
     for change in (
         ("secgroup.update", WEB, parse(SSH + " " + rule), 0),
         ("vn.add_ar", 0, parse("AR=[TYPE=IP6_STATIC, IP6=fd00::1, SIZE=4, PREFIX_LENGTH=64]")),
-        ("vm.detachsg", 0, 0, 0),
+        ("vm.attachsg", 0, 0, 0),
     ):
         earlier = zone.wanted()
         zone.admin(*change)
@@ -99,7 +99,7 @@ def test_rules_are_in_force_only_when_the_host_has_confirmed_them(zone):
         zone.confirm()
         assert zone.status() == ("UPDATED_VMS", "in force")
     assert ["fd00::1", "fd00::4"] in zone.wanted().ruleset["networks"]["0"]
-    assert zone.shown("TEMPLATE/SECURITY_GROUP_RULE/SECURITY_GROUP_NAME") == ["web"] * 3
+    assert zone.shown("TEMPLATE/SECURITY_GROUP_RULE/SECURITY_GROUP_NAME").count("web") == 3
     zone.alice("secgroup.commit", WEB, False)
     assert zone.status() == ("OUTDATED_VMS", "outdated")
 
@@ -126,7 +126,11 @@ def test_attach_and_detach(zone):
     assert zone.shown(
         "TEMPLATE/RULE/RANGE", "secgroup", zone.alice("secgroup.clone", WEB, "b")
     ) == ["22"]
-    for verb, oid, groups in (("at", WEB, ["0", "100"]), ("de", 0, ["100"]), ("de", WEB, [])):
+    for verb, oid, groups in (
+        ("at", WEB, ["100"]),
+        ("at", 0, ["0", "100"]),
+        ("de", WEB, ["0"]),
+    ):
         zone.alice(f"vm.{verb}tachsg", 0, 0, oid)
         assert zone.port()["groups"] == groups
         with pytest.raises(Failure, match="in NIC 0"):
@@ -192,12 +196,34 @@ def test_a_router_gets_vms_after_its_group_is_deleted(zone):
     assert zone.shown("TEMPLATE/NIC/SECURITY_GROUPS") == ["0"]
 
 
-def test_a_bridge_network_is_not_filtered(zone):
-    zone.admin("vn.update", 0, parse("VN_MAD=bridge"), 1)
-    zone.start(NIC)
-    assert "applies no security groups" in zone.shown(".//TEMPLATE_WARNING", "vn")[0]
-    assert zone.status() == ("UPDATED_VMS", "not filtered")
+@pytest.mark.parametrize("driver", ["bridge", "dummy"])
+def test_a_plain_bridge_is_filtered(zone, driver):
+    oid = zone.network(f"NAME=plain VN_MAD={driver} BRIDGE=br1 AR=[TYPE=ETHER, SIZE=2]")
+    zone.admin("vn.chown", oid, ALICE.uid, -1)
+    zone.start(f"NIC=[NETWORK_ID={oid}, SECURITY_GROUPS=100]")
+    zone.confirm()
+    assert zone.port()["groups"] == ["100"]
+    assert zone.status() == ("UPDATED_VMS", "in force")
+
+
+def test_a_network_that_is_not_filtered_refuses_groups(zone):
+    zone.admin("vn.update", 0, parse("VN_MAD=bridge BRIDGE_FILTERING=NO"), 1)
+    zone.start("NIC=[NETWORK_ID=0]")
+    for call in (
+        ("vm.attachsg", 0, 0, WEB),
+        ("vm.attachnic", 0, parse(NIC)),
+        ("vn.update", 0, parse("SECURITY_GROUPS=100"), 1),
+        ("vn.update_ar", 0, parse("AR=[AR_ID=0, SECURITY_GROUPS=100]")),
+    ):
+        with pytest.raises(Failure, match="without BRIDGE_FILTERING = YES enforces no security"):
+            zone.admin(*call)
+    assert zone.shown("OUTDATED_VMS/ID", "secgroup", 0) == ["0"]
     assert not enforcement.hosts(zone)
+
+
+def test_an_alias_cannot_name_groups_of_its_own(zone):
+    with pytest.raises(Failure, match="Attach 100 to NIC 0"):
+        zone.vm("NIC=[NETWORK_ID=0] NIC_ALIAS=[NETWORK_ID=0, PARENT=NIC0, SECURITY_GROUPS=100]")
 
 
 CLOSED = "FIREWALL: The NICs are closed, because the host has no room"
@@ -251,7 +277,7 @@ def test_a_vm_that_leaves_a_full_host_loses_its_error(zone, monkeypatch):
 
 
 def test_a_group_that_is_detached_during_a_build_opens_nothing(zone):
-    zone.start(NIC)
+    zone.start('NIC=[NETWORK_ID=0, SECURITY_GROUPS="0,100"]')
     call = new_call(zone, ONEADMIN)
     steps = enforcement.build(call, 0, Compiler(call))
     next(steps)

@@ -67,6 +67,7 @@ def test_a_stored_network_without_the_setting_stays_as_it_is(known):
     known(ONEADMIN, "one.vn.allocate", parse(f"NAME=a {OVS} FILTER_IP_SPOOFING=YES"), -1)
     with known.draft() as draft:
         draft.edit(Network, 0).template.remove("OVS_FILTERING")
+        draft.edit(Network, 0).template.set("FORMER_DEFAULTS", "UNFILTERED")
     known(ONEADMIN, "one.vn.update", 0, parse("DNS=192.0.2.1"), 1)
     known(ONEADMIN, "one.vn.add_ar", 0, parse(RANGE))
     assert not shown("TEMPLATE/OVS_FILTERING")
@@ -125,6 +126,7 @@ def test_running_vms_follow_even_on_a_former_bridge(zone):
     zone.visit()
     assert zone.ordered()
     port = {"bridge": "ovs0", "groups": ["0"], "macs": zone.shown("TEMPLATE/NIC/MAC"), "ips": []}
+    port["peers"] = "1_1"
     assert zone.ruleset()["ports"] == {TAP: port | {"is_on_switch": True, "has_vlans": False}}
     assert zone.domain().xpath(".//vlan[@trunk='yes']/tag/@id") == ["4095"]
     zone.finish()

@@ -138,7 +138,7 @@ def render(ruleset: Ruleset, zones: Mapping[str, int]) -> str:
     ``zones`` has the conntrack zone of each bridge.
     """
     ports = {_quoted(tap): port for tap, port in sorted(ruleset["ports"].items())}
-    bridge = [*_sources(ports), *_networks(ruleset)]
+    bridge = [*_sources(ports), *_networks(ruleset), *_peers(ruleset)]
     for way in ("in", "out"):
         bridge += _direction(ruleset, ports, way)
     pairs = (f"{_quoted(name)} : {zone:d}" for name, zone in zones.items())
@@ -164,8 +164,13 @@ def sample() -> Ruleset:
         for bounds, network in (([], ""), ([], "0"), *((ranges[it], "") for it in versions))
     ]
     ips = [first for first, _ in ranges.values()]
-    port = Port(bridge="trial", groups=["0"], macs=["02:00:c0:00:02:01"], ips=ips)
-    return Ruleset(ports={"trial-0": port}, groups={"0": rules}, networks={"0": [*ranges.values()]})
+    port = Port(bridge="trial", groups=["0"], macs=["02:00:c0:00:02:01"], ips=ips, peers="0_0")
+    return Ruleset(
+        ports={"trial-0": port},
+        groups={"0": rules},
+        networks={"0": [*ranges.values()]},
+        peers={"0_0": port["macs"]},
+    )
 
 
 def trial(ruleset: Ruleset) -> str:
@@ -210,22 +215,32 @@ def _networks(ruleset: Ruleset) -> Iterator[str]:
             )
 
 
+def _peers(ruleset: Ruleset) -> Iterator[str]:
+    """Yield a set with the MAC addresses of each group of peers."""
+    for key, macs in sorted(ruleset.get("peers", {}).items()):
+        yield _collection(f"set peers_{_word(key)}", "type ether_addr", map(_word, macs))
+
+
 def _direction(ruleset: Ruleset, ports: Mapping[str, Port], way: str) -> Iterator[str]:
     """Yield the chains for one direction ("in" or "out"), and the map from taps to chains.
 
-    There is a chain for each security group, and for each combination of groups that a tap has.
+    There is a chain for each security group, and for each combination of groups and peers.
     """
     for oid, rules in sorted(ruleset["groups"].items()):
         directed = [rule for rule in rules if rule["is_inbound"] == (way == "in")]
         yield _block(
             f"chain group_{int(oid)}_{way}", (line for rule in directed for line in _rule(rule))
         )
-    combinations = sorted({tuple(port["groups"]) for port in ports.values()})
-    names = {groups: f"nic_{number}_{way}" for number, groups in enumerate(combinations)}
-    for groups, name in names.items():
-        jumps = (f"jump group_{int(oid)}_{way}" for oid in groups)
-        yield _block(f"chain {name}", [f"jump always_{way}", *jumps, "drop"])
-    taps = (f"{tap} : goto {names[tuple(port['groups'])]}" for tap, port in ports.items())
+    combinations = {
+        tap: (tuple(port["groups"]), port.get("peers", "") if way == "in" else "")
+        for tap, port in ports.items()
+    }
+    names = {it: f"nic_{n}_{way}" for n, it in enumerate(sorted(set(combinations.values())))}
+    for (groups, peers), name in names.items():
+        lines = [f"ether saddr @peers_{_word(peers)} accept"] if peers else []
+        lines += (f"jump group_{int(oid)}_{way}" for oid in groups)
+        yield _block(f"chain {name}", [f"jump always_{way}", *lines, "drop"])
+    taps = (f"{tap} : goto {names[it]}" for tap, it in combinations.items())
     yield _collection(f"map taps_{way}", "type ifname : verdict", taps)
 
 

@@ -20,7 +20,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from itertools import count
+from itertools import count, groupby
 
 from oned.agent.errors import Failed
 from oned.agent.protocol.links import CLOSED_VLAN
@@ -33,6 +33,9 @@ _NUMBER, _WAY, _EXIT, _GROUP, _SERVICE, _ALLOWED = (f"reg{it}" for it in range(6
 """Registers. A service is a protocol number and, in the low 16 bits, a port or an ICMP type."""
 _OUT, _IN = 1, 2
 """The directions. A connection's mark has the bit of each one in which a rule has allowed it."""
+
+_FIRST_PEERS = 1 << 31
+"""Each set of peers acts as one more security group, with a number that no real one has."""
 
 _ZONE = f"zone={_NUMBER}[0..15]"
 _FAMILIES = ("ip", "ipv6")
@@ -65,8 +68,12 @@ def render(ruleset: Ruleset, numbers: Mapping[str, int], host_macs: Iterable[str
     if not ports:
         return []
     flows = [*_pipeline(), *_sources(), *_always(), *_services(), *_tunnels(sorted(host_macs))]
+    keys = sorted({port["peers"] for port in ports.values() if "peers" in port})
+    peers = dict(zip(keys, count(_FIRST_PEERS)))
+    for key, group in peers.items():
+        flows += _peers(group, ruleset["peers"][key])
     for number, port in ports.items():
-        flows += _port(number, port)
+        flows += _port(number, port, [peers[port["peers"]]] if "peers" in port else [])
     conjunctions = count(1)
     for oid in sorted({oid for port in ports.values() for oid in port["groups"]}):
         flows += _group(ruleset, oid, conjunctions)
@@ -170,13 +177,17 @@ def _tunnels(host_macs: list[str]) -> Iterator[_Flow]:
             yield _STATE, 4, f"{_WAY}={_OUT},dl_dst={mac},{match}", "drop"
 
 
-def _port(number: int, port: Port) -> Iterator[_Flow]:
-    """Yield one tap's flows: its entry points, security groups and allowed source addresses."""
+def _port(number: int, port: Port, peers: list[int]) -> Iterator[_Flow]:
+    """Yield one tap's flows: its entry points, security groups and allowed source addresses.
+
+    ``peers`` has the number of its set of peers, if it lets any in.
+    """
     for way, entry, leaves_by in ((_OUT, number, number + 1), (_IN, number + 1, number)):
         registers = f"{_set(_NUMBER, number)},{_set(_WAY, way)},{_set(_EXIT, leaves_by)}"
         yield 0, 65535, f"in_port={entry}", f"{registers},{_to(_TRACK)}"
     port_match = f"{_NUMBER}={number}"
-    groups = (f"{_set(_GROUP, int(oid))},{_to(_RULES)}" for oid in port["groups"])
+    oids = [*map(int, port["groups"]), *peers]
+    groups = (f"{_set(_GROUP, oid)},{_to(_RULES)}" for oid in oids)
     yield _STATE, 1, port_match, ",".join((_to(_SERVICES), *groups, _to(_VERDICT)))
 
     for mac in map(_mac, port["macs"]):
@@ -201,6 +212,16 @@ def _port(number: int, port: Port) -> Iterator[_Flow]:
                 f"{port_match},icmp6,icmpv6_type={_ADVERT},nd_target={ip}",
                 _to(_SOURCES),
             )
+
+
+def _peers(group: int, macs: list[str]) -> Iterator[_Flow]:
+    """Yield the flows that let in everything from these MAC addresses, as the group ``group``."""
+    numbers = sorted({int(_mac(it).replace(":", ""), 16) for it in macs})
+    for _, pairs in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]):
+        run = [number for _, number in pairs]
+        for start, free in _blocks(run[0], run[-1]):
+            source = "/".join(it.to_bytes(6, "big").hex(":") for it in (start, 2**48 - 2**free))
+            yield _RULES, 1, f"{_GROUP}={group},{_WAY}={_IN},dl_src={source}", _set(_ALLOWED, 1)
 
 
 def _group(ruleset: Ruleset, oid: str, conjunctions: Iterator[int]) -> Iterator[_Flow]:

@@ -29,11 +29,16 @@ class Backend:
     Each step may be repeated, and ``clean`` may run without the others.
     """
 
-    async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
-        """Prepare the host before libvirt creates the NIC's tap. The base class does nothing.
+    async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:  # noqa: ARG002
+        """Prepare the host before libvirt creates the NIC's tap.
 
-        When a network's settings are updated, ``former`` is its previous uplink.
+        When a network's settings are updated, ``former`` is its previous uplink. The base class
+        only raises ``Failed`` if the NIC is filtered, and nftables would not see its frames.
         """
+        if nic.get("is_filtered"):
+            bridge = await attempt.system.facet(BRIDGES).inspect(nic["bridge"])
+            if bridge and bridge.kind != "bridge":
+                raise Failed(_cannot_filter(nic["bridge"]))
 
     async def after(self, attempt: Attempt, nic: Nic) -> None:
         """Configure the NIC's tap after libvirt has created it. The base class does nothing."""
@@ -51,10 +56,21 @@ class Backend:
         """
         interfaces = await survey.interfaces(need)
         is_linux = interfaces.bridge is not None and interfaces.bridge.kind == "bridge"
+        is_unfit = need["is_filtered"] and interfaces.bridge is not None and not is_linux
         return [
             *networks.existing_bridge(need, interfaces),
+            *([_cannot_filter(need["bridge"])] if is_unfit else []),
+            *await survey.tools([LinuxBridge.FILTER] if need["is_filtered"] else []),
             *await survey.blocked(need, is_switch=not is_linux),
         ]
+
+
+def _cannot_filter(bridge: str) -> str:
+    """Return the message that the driver ``dummy`` cannot enforce security groups on a bridge."""
+    return (
+        f"{bridge} is not a Linux bridge, so security groups cannot apply. Use the driver ovswitch,"
+        " or set BRIDGE_FILTERING = NO with `onevnet update`"
+    )
 
 
 class Bridged(Backend):

@@ -173,6 +173,8 @@ async def _load(
     subset = Ruleset(
         ports=ports, groups=groups, networks={oid: ruleset["networks"][oid] for oid in named}
     )
+    if keys := {port["peers"] for port in ports.values() if "peers" in port}:
+        subset["peers"] = {key: ruleset["peers"][key] for key in keys}
     await _filter(system, name).load(subset, record["zones"], lock, max_age_seconds)
 
 
@@ -200,7 +202,11 @@ def _with_strays(system: System, new: Ruleset, old: Ruleset) -> Ruleset:
             groups |= {oid: old["groups"][oid] for oid in port["groups"] if oid not in groups}
     named = {rule["network"] for rules in groups.values() for rule in rules}
     networks |= {oid: old["networks"][oid] for oid in sorted(named - {"", *networks})}
-    return Ruleset(ports=ports, groups=groups, networks=networks)
+    merged = Ruleset(ports=ports, groups=groups, networks=networks)
+    if keys := sorted({port["peers"] for port in ports.values() if "peers" in port}):
+        known = {**old.get("peers", {}), **new.get("peers", {})}
+        merged["peers"] = {key: known[key] for key in keys}
+    return merged
 
 
 def _zones_in_use(system: System, query: Enforce) -> dict[str, int]:

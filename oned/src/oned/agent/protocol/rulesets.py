@@ -31,6 +31,7 @@ class Rule(TypedDict):
 class _PortOptions(TypedDict, total=False):
     is_on_switch: bool
     has_vlans: bool
+    peers: str
 
 
 class Port(_PortOptions):
@@ -40,6 +41,7 @@ class Port(_PortOptions):
         macs: its allowed sources, like ``ips``; empty without that filter.
         is_on_switch: its bridge is one of Open vSwitch.
         has_vlans: its network names VLANs that the guest tags itself.
+        peers: a key of the rule set's ``peers``. Everything from those MAC addresses is let in.
     """
 
     bridge: str
@@ -48,7 +50,11 @@ class Port(_PortOptions):
     ips: list[str]
 
 
-class Ruleset(TypedDict):
+class _RulesetOptions(TypedDict, total=False):
+    peers: dict[str, list[str]]
+
+
+class Ruleset(_RulesetOptions):
     """Ports by tap; rules by group ID; first and last address of each range by network ID."""
 
     ports: dict[str, Port]

@@ -13,11 +13,11 @@ from oned.console.views import summaries
 from oned.console.views.base import Json
 from oned.model.access.permissions import Right
 from oned.model.calls.failures import Failure
-from oned.model.common import references
-from oned.resources.networks import filtering, links
+from oned.model.common import checks, references
+from oned.resources.networks import filtering, groups, links
 from oned.resources.networks.filtering import GROUPS
 from oned.resources.networks.model import Network
-from oned.resources.secgroups.model import DEFAULT, SecurityGroup
+from oned.resources.secgroups.model import DEFAULT, OWN_GROUP, SecurityGroup
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms import attributes
 from oned.resources.vms.attributes.security import INHERITED
@@ -30,6 +30,7 @@ type _Nic = Mapping[str, str]
 
 _RULES_SHOWN = 8
 _EVERYTHING = "All traffic from anywhere"
+_FROM_PEERS = "All traffic from the VMs of its own group on this network"
 _PROTOCOLS = {"ALL": "All traffic", "ICMPV6": "ICMPv6", "IPSEC": "IPsec"}
 
 
@@ -67,15 +68,16 @@ class Exposure:
     async def common_groups(self, vm: Vm) -> dict[int, str] | None:
         """Return the labels, by ID, of the security groups that all restricted NICs of a VM share.
 
-        A NIC is restricted unless its groups allow everything in both directions. Returns None if
-        no NIC is. Groups that the user may not use are left out, which only blocks more traffic.
+        A NIC is restricted unless it has only default, or its groups allow everything in both
+        directions. Returns None if no NIC is. Groups that the user may not use are left out, which
+        only blocks more traffic.
         """
         restricted = []
         for nic in vm.spec.vectors("NIC"):
             ids = filtering.group_ids(nic)
             allowed = [await self._allowed(ids, direction) for direction in ("INBOUND", "OUTBOUND")]
             is_unrestricted = all(_EVERYTHING in phrases for phrases in allowed)
-            if (ids or filtering.is_filtered(nic)) and not is_unrestricted:
+            if (ids or filtering.is_filtered(nic)) and not is_unrestricted and ids != {DEFAULT}:
                 restricted.append(ids)
         if not restricted:
             return None
@@ -92,12 +94,12 @@ class Exposure:
         with suppress(Failure):
             oid = references.find_id(self._call, Network.KIND, nic, template.uid)
             network = self._call.load_authorized(Network, oid, Right.USE, lock=False)
-            ids = filtering.group_ids(given if INHERITED in given else nic)
+            ids = own = filtering.group_ids(given if INHERITED in given else nic)
             if nic.get(INHERITED):
                 ids |= filtering.group_ids({GROUPS: nic[INHERITED]})
             else:
-                ids |= filtering.group_ids(network.template)
-                ids.update(*(filtering.group_ids(part.attributes) for part in network.ranges))
+                parts = [part.id for part in network.ranges] or [-1]
+                ids = own.union(*(groups.inherited(self._call, network, it, own) for it in parts))
             return links.of(network, -1) | {"NETWORK_ID": str(oid), GROUPS: filtering.listed(ids)}
         return nic
 
@@ -132,6 +134,8 @@ class Exposure:
                 self._phrases[oid, direction] = [
                     self._phrase(rule) for rule in rules if rule["rule_type"] == direction
                 ]
+                if group and direction == "INBOUND" and checks.is_yes(group.template, OWN_GROUP):
+                    self._phrases[oid, direction].append(_FROM_PEERS)
                 await pause()
             phrases += self._phrases[oid, direction]
         return list(dict.fromkeys(phrases))

@@ -302,7 +302,7 @@ class EditNetwork(Form):
     def fields(self) -> Iterator[Field]:
         """Ask for mask, gateways and DNS, and for security groups if the network filters traffic.
 
-        Administrators are also asked for the uplink, and whether Open vSwitch should filter.
+        Administrators are also asked for the uplink, and whether hosts should filter.
         """
         network = self.viewer.network(self.id)
         current = Template()
@@ -317,13 +317,13 @@ class EditNetwork(Form):
         if self.viewer.caller.is_admin and vn_mad in drivers.DRIVERS and vn_mad != "dummy":
             yield _uplink_field(drivers.DRIVERS[vn_mad], self.network.phydev)
         driver = summaries.driver(network)
-        if filtering.is_on_switch(driver) and self.viewer.caller.is_admin:
+        if (switch := filtering.switch_of(driver)) and self.viewer.caller.is_admin:
             yield Field(
-                drivers.OVS_FILTERING,
+                switch,
                 "Enforce security groups and spoofing filters",
                 types.BOOLEAN,
                 types.BOOLEAN.format(filtering.is_filtered(driver)),
-                hint="Also for running VMs. Hosts need a sudo rule for ovs-ofctl.",
+                hint="Also for running VMs. Afterwards, check the hosts.",
             )
         if filtering.is_filtered(driver):
             chosen = current.get(_GROUPS).replace(",", " ").split()

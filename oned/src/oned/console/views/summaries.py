@@ -19,7 +19,7 @@ from oned.resources.datastores import model as datastores
 from oned.resources.hosts import model as hosts
 from oned.resources.images import model as images
 from oned.resources.markets.model import AppState, AppType
-from oned.resources.networks.drivers import OVS_FILTERING
+from oned.resources.networks.drivers import SWITCHES
 from oned.template import Vector, types
 
 _LABELS_MAX = 50
@@ -169,9 +169,9 @@ def app_row(app: etree._Element) -> Json:
 
 
 def driver(network: etree._Element) -> dict[str, str]:
-    """Return a network's VN_MAD and Open vSwitch setting, which decide its traffic filtering."""
-    own = network.findtext(f"TEMPLATE/{OVS_FILTERING}", "")
-    return {"VN_MAD": network.findtext("VN_MAD", ""), OVS_FILTERING: own}
+    """Return a network's VN_MAD and the other attributes that decide whether it is filtered."""
+    own = {key: network.findtext(f"TEMPLATE/{key}", "") for key in SWITCHES}
+    return {"VN_MAD": network.findtext("VN_MAD", ""), **own}
 
 
 def network_row(network: etree._Element) -> Json:

@@ -19,13 +19,13 @@ from oned.resources.vms import attributes, domain
 from oned.resources.vms.adoption import imported
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_links, own_links, security
+from oned.resources.vms.network import nic_groups, nic_links, own_links, security
 
 Items = Mapping[str, str]
 _Notes = Iterator[tuple[str, str]]
 
 _SETTINGS = (*links.LIVE, *BANDWIDTH_LIMITS)
-_MARKS = (nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK)
+_MARKS = (nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK, nic_groups.OWN)
 """OneZone's own items in a NIC. They are discarded, since any OpenNebula user could write them."""
 _BOOKKEEPING = {*_MARKS, "VROUTER_AR_ID", "VROUTER_NIC_ID", "VROUTER_UNCOUNTED"}
 _BOOKKEEPING |= {"NAME", "VOLUME_TYPE", *(backend.volume_item for backend in backends.ALL)}
@@ -45,8 +45,8 @@ def listing(vm: Vm) -> dict[str, list[Items]]:
 def derive_nics(space: Workspace, vm: Vm) -> None:
     """Prepare a VM's NICs, aliases and PCI NICs for updates of their networks.
 
-    Rewrite their link settings in canonical form, and mark their own bandwidth limits. Report each
-    setting that differs from its network's.
+    Rewrite their link settings in canonical form, and mark their own bandwidth limits and security
+    groups. Report each setting that differs from its network's.
     """
     for name in vm_attributes.NICS:
         stored = [dict(device) for device in vm.spec.vectors(name)]
@@ -65,6 +65,7 @@ def derive_nics(space: Workspace, vm: Vm) -> None:
                 space.note(vm, f"{name} {nic['NIC_ID']} {problem}", action)
         if devices != stored:
             bodies.replace(vm.spec, name, devices)
+    nic_groups.store(vm, nic_groups.recognize(space.draft().call, vm, space.held(Network)))
 
 
 def _link(space: Workspace, nic: Items) -> Items:

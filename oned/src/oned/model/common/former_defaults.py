@@ -36,12 +36,15 @@ class FormerDefault[T: PoolObject]:
         effect: what it means, as a sentence for the standing problem.
         is_needed: returns True if the safe default could cut the traffic of an object's guests.
             It must accept any stored object, also one that was imported read-only.
+        otherwise: gives the safe default to an object that does not need this one, if that has to
+            be stored. It returns True if it changed the object.
     """
 
     name: str
     model: type[T]
     effect: str
     is_needed: Callable[[Call, T], bool]
+    otherwise: Callable[[T], bool] = lambda _found: False
 
     def __post_init__(self) -> None:
         """Register the default. The first of a model adds that pool to the migration."""
@@ -55,6 +58,10 @@ class FormerDefault[T: PoolObject]:
         """Return True if the object has this default, and False if it has the safe one."""
         return self.name in listed(found.template) or not _is_visited(call, found)
 
+    def has_ended(self, former: T | None, found: T) -> bool:
+        """Return True if the stored ``former`` lists this default, and ``found`` does not."""
+        return former is not None and self in kept(former) and self not in kept(found)
+
 
 def listed(template: Template) -> set[str]:
     """Return the names in a template's FORMER_DEFAULTS."""
@@ -67,14 +74,27 @@ def kept(found: PoolObject) -> list[FormerDefault[Any]]:
     return [default for name, default in _DECLARED[type(found)].items() if name in names]
 
 
+def drop(found: PoolObject, default: FormerDefault[Any]) -> None:
+    """Remove a former default from an object's list, because it has lost its effect."""
+    if default.name in (names := listed(found.template)):
+        found.template.remove(ATTRIBUTE)
+        if others := sorted(names - {default.name}):
+            found.template.set(ATTRIBUTE, ",".join(others))
+
+
 def write(call: Call, found: PoolObject) -> bool:
-    """Add the former defaults that an object needs to its template. Return True if it changed."""
+    """List the former defaults that an object needs, and give it the safe ones for the rest.
+
+    Returns True if the object changed.
+    """
     names = listed(found.template)
     declared = _DECLARED[type(found)].values()
     needed = {it.name for it in declared if it.name not in names and it.is_needed(call, found)}
     if needed:
         found.template.set(ATTRIBUTE, ",".join(sorted(names | needed)))
-    return bool(needed)
+    unneeded = [it for it in declared if it.name not in names | needed and not found.read_only]
+    changes = [it.otherwise(found) for it in unneeded]
+    return bool(needed) or any(changes)
 
 
 def check(call: Call, found: PoolObject, old: Template) -> None:

@@ -141,7 +141,12 @@ ADDRESSING: Fields = {
 """The attributes that decide what a range leases, besides TYPE, IP, MAC and SIZE."""
 
 RANGE = Schema(
-    {**_INHERITED, **drivers.IN_RANGE, **ADDRESSING, drivers.OVS_FILTERING: _OfNetwork()},
+    {
+        **_INHERITED,
+        **drivers.IN_RANGE,
+        **ADDRESSING,
+        **dict.fromkeys(drivers.SWITCHES, _OfNetwork()),
+    },
     guarded=_GUARDED,
     hinted=_HINTED,
     rewritten=LINK.rewritten,
@@ -163,7 +168,7 @@ EXPLICIT_ACCESS = "EXPLICIT_ACCESS"
 
 NETWORK = Schema(
     {**_INHERITED, **drivers.IN_NETWORK, EXPLICIT_ACCESS: types.BOOLEAN.lenient("YES")},
-    guarded=(*_GUARDED, drivers.OVS_FILTERING),
+    guarded=(*_GUARDED, *drivers.SWITCHES),
     hinted=(*_HINTED, "AUTOMATIC_VLAN_ID"),
     rewritten=LINK.rewritten,
 )

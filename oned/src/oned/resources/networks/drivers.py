@@ -13,6 +13,9 @@ VNI_MAX = 2**24 - 1
 OPEN_VSWITCH = "openvswitch"
 OVS_FILTERING = "OVS_FILTERING"
 """Whether security groups and spoofing filters apply to a network on Open vSwitch."""
+BRIDGE_FILTERING = "BRIDGE_FILTERING"
+"""The same for the drivers ``bridge`` and ``dummy``."""
+SWITCHES = (BRIDGE_FILTERING, OVS_FILTERING)
 
 
 class Driver(NamedTuple):
@@ -21,13 +24,13 @@ class Driver(NamedTuple):
     Attributes:
         uplink: the kind of device between PHYDEV and the bridge, if there is one.
         uplink_id: the attribute with that device's ID.
-        is_filtered: security groups always apply. On Open vSwitch, the network decides.
+        switch: the attribute that turns filtering on. Without one, it is always on.
     """
 
     bridge_type: str = "linux"
     uplink: Literal["", "vlan", "vxlan"] = ""
     uplink_id: str = ""
-    is_filtered: bool = False
+    switch: str = ""
 
     @property
     def ids(self) -> dict[str, int]:
@@ -43,13 +46,13 @@ class Driver(NamedTuple):
 
 
 DRIVERS = {
-    "dummy": Driver(),
-    "bridge": Driver(),
-    "fw": Driver(is_filtered=True),
-    "802.1Q": Driver(uplink="vlan", uplink_id="VLAN_ID", is_filtered=True),
-    "vxlan": Driver(uplink="vxlan", uplink_id="VLAN_ID", is_filtered=True),
-    "ovswitch": Driver(OPEN_VSWITCH),
-    "ovswitch_vxlan": Driver(OPEN_VSWITCH, "vxlan", "OUTER_VLAN_ID"),
+    "dummy": Driver(switch=BRIDGE_FILTERING),
+    "bridge": Driver(switch=BRIDGE_FILTERING),
+    "fw": Driver(),
+    "802.1Q": Driver(uplink="vlan", uplink_id="VLAN_ID"),
+    "vxlan": Driver(uplink="vxlan", uplink_id="VLAN_ID"),
+    "ovswitch": Driver(OPEN_VSWITCH, switch=OVS_FILTERING),
+    "ovswitch_vxlan": Driver(OPEN_VSWITCH, "vxlan", "OUTER_VLAN_ID", OVS_FILTERING),
 }
 
 
@@ -162,7 +165,7 @@ INHERITED: Mapping[str, types.Type[Any]] = {
     "QINQ_TYPE": types.Choice("802.1q", "802.1ad").lenient(),
     "IP_LINK_CONF": OPTIONS,
     "OVS_BRIDGE_CONF": OPTIONS,
-    OVS_FILTERING: types.BOOLEAN,
+    **dict.fromkeys(SWITCHES, types.BOOLEAN),
     "CONF": _Options(
         keep_empty_bridge=types.BOOLEAN,
         vlan_mtu=_MTU,

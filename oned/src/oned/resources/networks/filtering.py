@@ -3,10 +3,13 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from oned.model.calls.failures import Failure, action_error
 from oned.model.common import checks
-from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OVS_FILTERING, Driver
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, Driver
 from oned.template import types
 
+DEFAULT = 0
+"""The ID of the security group ``default``."""
 GROUPS = "SECURITY_GROUPS"
 GROUPS_MAX = 32
 """The most security groups in one attribute, and on all NICs of a VM together."""
@@ -31,9 +34,13 @@ def listed(ids: Iterable[int]) -> str:
 
 def is_filtered(nic: Mapping[str, str]) -> bool:
     """Return True if the driver of a NIC or network enforces security groups and filters."""
-    if is_on_switch(nic):
-        return checks.is_yes(nic, OVS_FILTERING)
-    return DRIVERS.get(nic.get("VN_MAD", ""), Driver()).is_filtered
+    key = switch_of(nic)
+    return checks.is_yes(nic, key) if key else nic.get("VN_MAD", "") in DRIVERS
+
+
+def switch_of(nic: Mapping[str, str]) -> str:
+    """Return the attribute that turns on filtering for a NIC's or network's driver; "" if none."""
+    return DRIVERS.get(nic.get("VN_MAD", ""), Driver()).switch
 
 
 def is_on_switch(nic: Mapping[str, str]) -> bool:
@@ -44,9 +51,19 @@ def is_on_switch(nic: Mapping[str, str]) -> bool:
 def driver_of(nic: Mapping[str, str]) -> str:
     """Name a NIC's or network's driver, for a message that says it does not filter traffic.
 
-    Returns VN_MAD, followed for Open vSwitch by "without OVS_FILTERING = YES".
+    Returns VN_MAD, followed by words such as "without OVS_FILTERING = YES".
     """
-    return nic["VN_MAD"] + (f" without {OVS_FILTERING} = YES" if is_on_switch(nic) else "")
+    return nic["VN_MAD"] + (f" without {key} = YES" if (key := switch_of(nic)) else "")
+
+
+def unenforced(link: Mapping[str, str], network_id: int | str) -> Failure:
+    """Return the refusal of a security group for a NIC or network that is not filtered."""
+    return action_error(
+        f"Driver {driver_of(link)} enforces no security groups. An administrator can set it for"
+        f" network {network_id} with: onevnet update --append",
+        attribute=GROUPS,
+        reason="This network does not enforce security groups",
+    )
 
 
 def is_wanted(values: checks.Values) -> bool:

@@ -11,6 +11,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported, unauthorized
 from oned.model.common import checks, former_defaults
+from oned.model.tables.levels import Level
 from oned.resources.networks import (
     attributes,
     bandwidth,
@@ -18,10 +19,11 @@ from oned.resources.networks import (
     drivers,
     filtering,
     first_links,
+    groups,
     updates,
     vlan_ids,
 )
-from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OVS_FILTERING
+from oned.resources.networks.drivers import BRIDGE_FILTERING, DRIVERS, OPEN_VSWITCH, OVS_FILTERING
 from oned.resources.networks.first_links import WHOLE
 from oned.resources.networks.model import Network, check_size
 from oned.template import Template, warnings
@@ -108,7 +110,11 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     network.bridge = network.bridge or _default_bridge(call, network)
     template.set("BRIDGE", network.bridge)
     before = by_range(former) if former else {}
-    _set_filtering(call, network, before, preset)
+    _set_filtering(call, network, former, preset)
+    if groups.JOINED.has_ended(former, network):
+        groups.drop_joined(network)
+    for check_groups in groups.CHECKS:
+        check_groups(call, network, former, preset or Template())
     check_size(network)
     links = by_range(network)
     for link in links.values():
@@ -146,28 +152,35 @@ def _set_driver(network: Network) -> None:
 
 
 def _set_filtering(
-    call: Call, network: Network, before: Mapping[int, Link], preset: Template | None
+    call: Call, network: Network, former: Network | None, preset: Template | None
 ) -> None:
-    """Give OVS_FILTERING a default in the network's template, and authorize its value.
+    """Give BRIDGE_FILTERING and OVS_FILTERING defaults in the template, and authorize their values.
 
-    The default is the former value (``before`` has the former links), or YES if the network is new
-    to Open vSwitch. A non-administrator must keep the value in ``preset``, the administrator's
-    network template, or without one the default.
+    The default is the value of the stored network ``former``. Without one it is YES, unless the
+    network has the former default UNFILTERED. A non-administrator must keep the value in
+    ``preset``, the administrator's network template, or without one the default.
     """
     template = network.template
-    usual = before[WHOLE].get(OVS_FILTERING, "") if before else ""
-    if not usual:
-        links = by_range(network).values()
-        is_new = not any(map(filtering.is_on_switch, before.values()))
-        usual = "YES" if is_new and any(map(filtering.is_on_switch, links)) else ""
-    if not template.get(OVS_FILTERING) and usual:
-        template.set(OVS_FILTERING, usual)
-    is_on = checks.is_yes(template, OVS_FILTERING)
-    allowed = checks.is_yes(preset or Template(), OVS_FILTERING, default=usual == "YES")
-    if is_on != allowed and not call.caller.is_admin:
-        raise unauthorized(
-            call.caller.uid, f"Only group oneadmin may set {OVS_FILTERING}", attribute=OVS_FILTERING
-        )
+    used = set(map(filtering.switch_of, by_range(network).values()))
+    was_used = set(map(filtering.switch_of, by_range(former).values())) if former else set()
+    if groups.UNFILTERED.has_ended(former, network) and network.bridge_type != OPEN_VSWITCH:
+        used.add(BRIDGE_FILTERING)  # NICs keep the driver bridge when their network gets fw.
+    if not call.has(Level.SAFE_DEFAULTS):
+        used.discard(BRIDGE_FILTERING)
+    due = used - was_used if groups.UNFILTERED.applies(call, network) else used
+    for key in drivers.SWITCHES:
+        stored = _of_network(former).get(key, "") if former else ""
+        usual = stored or ("YES" if key in due else "")
+        if not template.get(key) and usual:
+            template.set(key, usual)
+        is_on = checks.is_yes(template, key)
+        allowed = checks.is_yes(preset or Template(), key, default=usual == "YES")
+        if is_on != allowed and not call.caller.is_admin:
+            raise unauthorized(call.caller.uid, f"Only group oneadmin may set {key}", attribute=key)
+        if template.get(key) and not stored and not groups.unset_switches(network):
+            former_defaults.drop(network, groups.UNFILTERED)
+    if checks.is_yes(template, BRIDGE_FILTERING):
+        call.require(Level.SAFE_DEFAULTS, BRIDGE_FILTERING)
 
 
 def _default_bridge(call: Call, network: Network) -> str:
@@ -263,6 +276,9 @@ def _warn(network: Network, links: Mapping[int, Link]) -> None:
         )
     if template.get(OVS_FILTERING) and not any(map(filtering.is_on_switch, links.values())):
         unused.add(f"{OVS_FILTERING} has no effect without Open vSwitch.")
+    is_off = template.get(BRIDGE_FILTERING) and not checks.is_yes(template, BRIDGE_FILTERING)
+    if is_off and BRIDGE_FILTERING not in map(filtering.switch_of, links.values()):
+        unused.add(f"{BRIDGE_FILTERING} has no effect without the driver bridge or dummy.")
     checks.refresh_warnings(attributes.NETWORK, template)
     items = sorted({item for each in network.ranges for item in each.attributes.items()})
     of_ranges = (
@@ -298,3 +314,7 @@ def _update_vms(
     if is_relinked or former_defaults.kept(former) != former_defaults.kept(network):
         first_links.record(draft, network, before)
         updates.begin(draft, network)
+    elif draft.call.has(Level.SAFE_DEFAULTS):
+        had, has = groups.by_range(former), groups.by_range(network)
+        if any(had[key] != has[key] for key in had.keys() & has.keys()):
+            updates.regroup(draft, network)

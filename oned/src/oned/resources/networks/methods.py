@@ -23,6 +23,7 @@ from oned.model.common import (
 )
 from oned.model.common.resource import Resource
 from oned.model.common.weak_references import ById
+from oned.model.tables.levels import Level
 from oned.resources import clusters
 from oned.resources.networks import (
     addresses,
@@ -174,9 +175,9 @@ def set_up(
 ) -> None:
     """Validate a network that is new in the draft, build its ranges, and add it to clusters.
 
-    Also assigns its bridge and VLAN IDs, adds the default security group, and encrypts its secrets.
-    ``preset`` is the administrator's network template that it comes from, if any. Any user may use
-    the VLAN IDs and MTU given there.
+    Also assigns its bridge and VLAN IDs, lists the default security group unless it names one, and
+    encrypts its secrets. ``preset`` is the administrator's network template that it comes from, if
+    any. Any user may use the VLAN IDs, MTU and security groups given there.
     """
     call = draft.call
     new = network.template
@@ -186,7 +187,10 @@ def set_up(
     new.remove("AR")
     checks.accept(attributes.NETWORK, new)
     former_defaults.check(call, network, Template())
-    new.set("SECURITY_GROUPS", filtering.listed({0, *filtering.group_ids(new)}))
+    named = filtering.group_ids(new)
+    if not named or not call.has(Level.SAFE_DEFAULTS):
+        named.add(filtering.DEFAULT)
+    new.set(filtering.GROUPS, filtering.listed(named))
     for cluster_id in cluster_ids:
         clusters.join(draft, network, cluster_id)
     for position, vector in enumerate(ranges):

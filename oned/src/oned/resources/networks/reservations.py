@@ -232,7 +232,7 @@ def _check_parent(call: Call, network: Network) -> None:
         for range_id, link in links.by_range(network).items()
         for key, _ in link.items() ^ before.get(range_id, link).items()
     }
-    if shared := changed.intersection(links.LIVE) - {"MTU", drivers.OVS_FILTERING}:
+    if shared := changed.intersection(links.LIVE) - {"MTU", *drivers.SWITCHES}:
         raise internal_error(f"{min(shared)} cannot change while the network has reservations")
     changed |= {
         it for it in filtering.FIELDS if former.template.get(it) != network.template.get(it)

@@ -17,6 +17,8 @@ from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
 
 UPDATED, OUTDATED, UPDATING, ERROR = STATUSES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
+REGROUP = "REGROUP"
+"""The mark of a VM that lacks only the network's security groups. Clients see OUTDATED."""
 READY = 1
 UPDATE_FAILURE = 6
 BATCH = 256
@@ -71,6 +73,17 @@ def begin(draft: Draft, network: Network) -> None:
     _mark(draft, network, Sweep(network.oid, 0, OUTDATED, only_failed=0))
 
 
+def regroup(draft: Draft, network: Network) -> None:
+    """Start marking the network's VMs for a change of its security groups.
+
+    That needs no operation on their hosts, so the version stays.
+    """
+    draft.put(VERSIONS, Version(network.oid, version(draft.call, network.oid)))
+    unfinished = draft.get(SWEEPS, network.oid)
+    status = OUTDATED if unfinished and unfinished.status != REGROUP else REGROUP
+    _mark(draft, network, Sweep(network.oid, 0, status, only_failed=0))
+
+
 def advance(call: Call, oid: int) -> None:
     """Mark the next batch of VMs, if network ``oid`` has an unfinished sweep."""
     if sweep := SWEEPS.get(call.reader, oid):
@@ -90,7 +103,9 @@ def _mark(draft: Draft, network: Network, sweep: Sweep) -> None:
         vms = vms_of(draft.call, network)
     remaining = sorted(vm for vm in vms if vm >= sweep.next_vm)
     for vm in remaining[:BATCH]:
-        set_status(draft, network.oid, vm, sweep.status)
+        mark = draft.get(MARKS, network.oid, vm) if sweep.status == REGROUP else None
+        lacks_more = mark and mark.status != REGROUP
+        set_status(draft, network.oid, vm, OUTDATED if lacks_more else sweep.status)
     if len(remaining) > BATCH:
         draft.put(SWEEPS, sweep._replace(next_vm=remaining[BATCH]))
     else:
@@ -114,7 +129,7 @@ def forget(draft: Draft, network: Network) -> None:
 
 def pending(call: Call, network: Network) -> dict[int, str]:
     """Return OUTDATED, UPDATING or ERROR for each VM that is not up to date, by VM ID."""
-    if not version(call, network.oid):
+    if not VERSIONS.get(call.reader, network.oid):
         return {}
     statuses = {it.vm_id: it.status for it in MARKS.find(call.reader, network_id=network.oid)}
     sweep = SWEEPS.get(call.reader, network.oid)
@@ -122,7 +137,11 @@ def pending(call: Call, network: Network) -> dict[int, str]:
     for vm in vms:
         if sweep and vm >= sweep.next_vm and (not sweep.only_failed or statuses.get(vm) == ERROR):
             statuses[vm] = sweep.status
-    return {vm: status for vm, status in statuses.items() if vm in vms and status != UPDATED}
+    return {
+        vm: OUTDATED if status == REGROUP else status
+        for vm, status in statuses.items()
+        if vm in vms and status != UPDATED
+    }
 
 
 def recover(call: Call, oid: int, operation: int) -> int:

@@ -15,12 +15,15 @@ from typing import cast
 from oned.agent.protocol.rulesets import Rule
 from oned.model.calls.call import Call
 from oned.model.calls.slices import QUERY, Steps
+from oned.model.common import checks
 from oned.model.pools import objects
 from oned.model.pools.objects import Kind
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import IP_KEYS, written
-from oned.resources.secgroups import rules
-from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.secgroups import peers, rules
+from oned.resources.secgroups.model import OWN_GROUP, SecurityGroup
+from oned.resources.secgroups.peers import Peers
+from oned.template import Template
 
 _CHAINS = 4
 """The weight of a group or network without any rules or addresses."""
@@ -38,6 +41,7 @@ class Group:
     network_ids: list[int]
     text: str
     weight: int
+    admits_peers: bool
 
     @cached_property
     def flows(self) -> int:
@@ -63,6 +67,7 @@ class Addresses:
 
 Key = tuple[str, int]
 """The table and ID of the object that was compiled."""
+Compiled = Group | Addresses | Peers
 
 
 class Compiler:
@@ -76,16 +81,14 @@ class Compiler:
         used: what this compiler has returned.
     """
 
-    def __init__(
-        self, call: Call, known: MutableMapping[Key, Group | Addresses] | None = None
-    ) -> None:
+    def __init__(self, call: Call, known: MutableMapping[Key, Compiled] | None = None) -> None:
         """Create a compiler that reads through ``call``, and caches its results in ``known``.
 
         ``known`` may be shared between compilers. Its owner must remove the objects that change.
         """
         self._call = call
         self._known = {} if known is None else known
-        self.used: dict[Key, Group | Addresses] = {}
+        self.used: dict[Key, Compiled] = {}
 
     def group(self, oid: int) -> Steps[Group]:
         """Return security group ``oid``, compiled and cached. A deleted one has no rules."""
@@ -94,6 +97,15 @@ class Compiler:
     def network(self, oid: int) -> Steps[Addresses]:
         """Return the addresses of network ``oid``, compiled and cached. A deleted one has none."""
         return self._compiled(Network.KIND, oid, _addresses)
+
+    def peers(self, network_id: int) -> Steps[Peers]:
+        """Return the MAC addresses of the VMs on a network and its reservations, cached."""
+        key = peers.cache_key(network_id)
+        if not (compiled := self.used.get(key) or self._known.get(key)):
+            found = yield from peers.find(self._call, network_id)
+            compiled = self._known.setdefault(key, found)  # The owner may have stored newer ones.
+        self.used[key] = compiled
+        return cast("Peers", compiled)
 
     def generation(self, oid: int) -> Steps[str]:
         """Return a digest of a group's rules, and of the address ranges that they name."""
@@ -125,11 +137,14 @@ class Compiler:
 
 def _group(body: str) -> Group:
     """Compile a security group's XML body. An empty body gives a group without rules."""
-    parsed = rules.read_all(SecurityGroup.parse(body).template) if body else []
+    template = SecurityGroup.parse(body).template if body else Template()
+    parsed = rules.read_all(template)
+    admits_peers = checks.is_yes(template, OWN_GROUP)
     networks = sorted({int(rule["network"]) for rule in parsed if rule["network"]})
     # A rule with a network is loaded for each IP version.
     lines = sum((len(rule["spans"]) or 1) * (2 if rule["network"] else 1) for rule in parsed)
-    return Group(parsed, networks, json.dumps(parsed), _CHAINS + max(lines, len(body) // _TEXT))
+    text = json.dumps([*parsed, OWN_GROUP] if admits_peers else parsed)
+    return Group(parsed, networks, text, _CHAINS + max(lines, len(body) // _TEXT), admits_peers)
 
 
 def _addresses(body: str) -> Addresses:

@@ -16,7 +16,7 @@ from oned.model.calls.slices import QUERY, Steps
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
 from oned.resources.networks import ranges
-from oned.resources.secgroups import shares
+from oned.resources.secgroups import peers, shares
 from oned.resources.secgroups.compiled import Compiler
 from oned.resources.secgroups.model import (
     ERROR,
@@ -50,7 +50,9 @@ _ON_HOST = rows.loose(
 )
 _MEMBERS = rows.loose(
     PORTS.name,
-    "SELECT members.vm, host_id, is_confirmed FROM (SELECT vm FROM secgroup_vms"
+    "SELECT members.vm, host_id, is_confirmed, host_id IS NULL AND EXISTS"
+    " (SELECT 1 FROM placements WHERE vm = members.vm AND placements.host_id >= 0)"
+    " FROM (SELECT vm FROM secgroup_vms"
     " WHERE group_id = ? AND vm > ? ORDER BY vm LIMIT ?) AS members"
     " LEFT JOIN firewall_ports AS ports ON ports.vm = members.vm AND instr(body, ?) ORDER BY 1",
 )
@@ -110,6 +112,12 @@ def build(
         for network_id in group.network_ids:
             ruleset["networks"][str(network_id)] = (yield from compiler.network(network_id)).ranges
     yield from _drop_detached(call, host_id, ports)
+    for port in ports.values():
+        if key := (yield from shares.admitted_peers(compiler, port)):
+            macs = (yield from compiler.peers(peers.network_of(key))).get(key)
+            ruleset.setdefault("peers", {})[key] = macs
+        else:
+            port.pop("peers", None)
     unconfirmed = [
         row._replace(is_confirmed=LOADED if row.vm in admitted else WITHHELD)
         for row in port_rows
@@ -229,7 +237,7 @@ def is_current(call: Call, row: Ports) -> bool:
 def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str]]:
     """Return UPDATED, OUTDATED or ERROR for each VM of group ``oid``, by the VM's ID.
 
-    A VM that needs no rules on any host is UPDATED.
+    A VM without a host is UPDATED. One that has the group only on unfiltered NICs is OUTDATED.
     """
     reader = call.reader
     states = dict[int, str]()
@@ -237,8 +245,8 @@ def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str
     ready = None
     failing = set[int]()
     while page := reader.rows(*_MEMBERS(oid, last, PAGE, f'"{oid}"')):
-        for vm, host_id, state in page:
-            states.setdefault(last := int(vm or 0), UPDATED)
+        for vm, host_id, state, is_unfiltered in page:
+            states.setdefault(last := int(vm or 0), OUTDATED if is_unfiltered else UPDATED)
             if host_id is None:
                 continue
             if ready is None:

@@ -8,9 +8,15 @@ from oned.model.access.permissions import Permissions
 from oned.model.pools.elements import ID, NAME, OWNER, PERMISSIONS, TEMPLATE, constant
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables.table import Table
+from oned.resources.networks import filtering
 from oned.template import Vector
 
-DEFAULT = 0
+DEFAULT = filtering.DEFAULT
+OWN_GROUP = "ALLOW_OWN_GROUP"
+"""Lets in everything from the *peers*: the VMs that have a NIC's network and its VM's group.
+
+It is no item of a RULE, because a client that dropped the item would open the rule to everybody.
+"""
 UPDATED, OUTDATED, UPDATING, ERROR = STATES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
 LOADED = 1
 WITHHELD = 2
@@ -39,13 +45,25 @@ class SecurityGroup(PoolObject):
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:
-        """Return a new zone's groups: only the default one, which allows all traffic."""
+        """Return a new zone's groups: only the default one."""
         group = cls(oid=DEFAULT, name="default", uname="oneadmin", gname="oneadmin")
         group.permissions = Permissions(0o744)
-        group.template.set("DESCRIPTION", "Every new virtual network gets this security group.")
-        for direction in ("OUTBOUND", "INBOUND"):
-            group.template.add("RULE", Vector({"PROTOCOL": "ALL", "RULE_TYPE": direction}))
+        group.template.set("DESCRIPTION", "For NICs that have no other security group.")
+        group.template.add("RULE", Vector({"PROTOCOL": "ALL", "RULE_TYPE": "OUTBOUND"}))
+        group.admit_basics()
         return (group,)
+
+    def admit_basics(self) -> None:
+        """Add what lets in SSH, ping and the traffic of peers."""
+        self.template.set(OWN_GROUP, "YES")
+        for protocol, key, value in (
+            ("TCP", "RANGE", "22"),
+            ("ICMP", "ICMP_TYPE", "8"),
+            ("ICMPV6", "ICMPV6_TYPE", "128"),
+        ):
+            rule = Vector({"PROTOCOL": protocol, "RULE_TYPE": "INBOUND", key: value})
+            if rule not in self.template.vectors("RULE"):
+                self.template.add("RULE", rule)
 
 
 class Member(NamedTuple):

@@ -8,6 +8,7 @@ from oned.agent.protocol.rulesets import Rule
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources.networks.ranges import written
+from oned.resources.secgroups.model import OWN_GROUP
 from oned.template import Template, types
 from oned.template.schema import Repeated, Schema, nth
 
@@ -24,7 +25,7 @@ _LABELS = ("NAME", "DESCRIPTION", "ID", "RANGE_TYPE", "TARGET")
 
 # Closed, because a rule with an ignored PORT or SOURCE would allow more than its author meant.
 _RULE = Schema(dict.fromkeys((*_ITEMS, *_LABELS), types.TEXT), closed=True)
-SCHEMA = Schema({"RULE": Repeated(_RULE, RULES_MAX)}, guarded=("RULE",))
+SCHEMA = Schema({"RULE": Repeated(_RULE, RULES_MAX), OWN_GROUP: types.BOOLEAN}, guarded=("RULE",))
 
 
 def normalize(template: Template) -> None:
@@ -53,6 +54,12 @@ def read_all(template: Template) -> list[Rule]:
         with checks.inside(nth("RULE", position, len(vectors))):
             rules.append(_read(vector))
     return rules
+
+
+def has_outbound(template: Template) -> bool:
+    """Return True if any rule of a template allows outgoing traffic."""
+    directions = (types.bare(rule.get("RULE_TYPE", "")) for rule in template.vectors("RULE"))
+    return "OUTBOUND" in map(str.upper, directions)
 
 
 def network_id(vector: Mapping[str, str]) -> int | None:

@@ -15,10 +15,14 @@ from typing import NamedTuple
 
 from oned.agent.protocol.rulesets import Port
 from oned.model.calls.slices import Steps
+from oned.resources.secgroups import peers
 from oned.resources.secgroups.compiled import Addresses, Compiler, Group
 
 BUDGET = 65_536
 """The highest weight of a host's rule set. That is 10 MB, and loads in about three seconds."""
+
+_MACS_PER_RULE = 8
+"""So many elements of an nftables set take the room of one rule."""
 
 Vms = Mapping[int, Mapping[str, Port]]
 """The ports of VMs by their IDs, oldest first."""
@@ -67,6 +71,12 @@ def _needs(compiler: Compiler, vms: Vms, admitted: set[int]) -> Iterator[_Need |
         for tap, port in ports.items():
             yield _Need(tap, 1 + len(port["macs"]) + len(port["ips"]))
             yield _Need(tuple(port["groups"]), 2 * (1 + len(port["groups"])))
+            if key := (yield from admitted_peers(compiler, port)):
+                macs = (yield from compiler.peers(peers.network_of(key))).get(key)
+                switch = port["bridge"] if port.get("is_on_switch") else ""
+                yield _Need(
+                    f"peers {switch} {key}", 2 + len(macs) // (1 if switch else _MACS_PER_RULE)
+                )
         for oid in sorted(
             {int(group_id) for port in ports.values() for group_id in port["groups"]}
         ):
@@ -78,6 +88,14 @@ def _needs(compiler: Compiler, vms: Vms, admitted: set[int]) -> Iterator[_Need |
             yield 16 * (1 + len(group.network_ids))
         yield from _flows(compiler, [it for it in ports.values() if it.get("is_on_switch")])
         admitted.add(vm)
+
+
+def admitted_peers(compiler: Compiler, port: Port) -> Steps[str]:
+    """Return the key of a port's peers if one of its groups lets them in, and else ""."""
+    for oid in port["groups"] if "peers" in port else ():
+        if (yield from compiler.group(int(oid))).admits_peers:
+            return port["peers"]
+    return ""
 
 
 def _flows(compiler: Compiler, ports: list[Port]) -> Iterator[_Need | int | None]:

@@ -288,8 +288,12 @@ def _interfaces(
         items = hardware.pinned_defaults(vm, "NIC") | request(nic)
         names[nic["NIC_ID"]] = items.get("NAME") or f"NIC{at}"
         if "NETWORK_ID" in nic:
-            groups, lacking = nic_requests.groups(draft.call, at, nic)
-            items |= groups
+            groups, lacking = nic_requests.groups(
+                draft.call, at, nic, hardware.section(vm, "NIC_DEFAULT")
+            )
+            items = {key: text for key, text in items.items() if key not in groups} | checks.given(
+                groups
+            )
             notes += lacking + nic_requests.link_warnings(draft.call, at, nic)
         yield "NIC", items
     for alias in vm.spec.vectors("NIC_ALIAS"):

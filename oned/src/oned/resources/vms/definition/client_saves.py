@@ -49,7 +49,7 @@ def tidy(call: Call, new: Template, old: Template) -> None:
             del items["NAME"]
         if INHERITED in items and GROUPS not in items:
             named = {GROUPS: "" if items[INHERITED] == NONE else items[INHERITED]}
-            groups, lacking = nic_requests.groups(call, at, named)
+            groups, lacking = nic_requests.groups(call, at, items | named, {})
             items[INHERITED] = groups[GROUPS] or NONE
             call.warn(*lacking)
         new.add("NIC", Vector(items))

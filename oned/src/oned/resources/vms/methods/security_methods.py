@@ -8,15 +8,18 @@ from oned.model.access.permissions import Right
 from oned.model.calls import wording
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
+from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.common import verbs
 from oned.model.pools import xml
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.networks import filtering
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.model import (
+    DEFAULT,
     ERRORS,
     MEMBERS,
     PORTS,
@@ -30,14 +33,14 @@ from oned.resources.vms.history import transitions
 from oned.resources.vms.history.events import FIREWALL, Event, Stage
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import closed_nics, security
+from oned.resources.vms.network import closed_nics, nic_groups, nics, security
 from oned.resources.vms.steps.hotplug import devices
 
 
 @WRITTEN.of(Vm)
 def _update_rows(draft: Draft, vm: Vm) -> None:
     """Update a VM's security group memberships and firewall rows whenever the VM is written."""
-    body = security.ports(vm) if vm.record else ""
+    body = security.ports(draft.call, vm) if vm.record else ""
     if body or not vm.keeps_spec():
         _update_members(draft, vm)
         if vm.record:
@@ -73,6 +76,24 @@ def _update_ports(draft: Draft, vm: Vm, body: str) -> None:
         closed_nics.follow_rows(draft, vm)
 
 
+def _migrate(draft: Draft, oid: int) -> None:
+    """Record which NICs of VM ``oid`` follow their networks, and name the peers in its ports.
+
+    Its security groups stay as they are.
+    """
+    call = draft.call
+    vm = Vm.load(call.reader, oid)
+    if vm is None or vm.read_only or vm.lifecycle_state is State.DONE:
+        return
+    if marked := nic_groups.recognize(call, vm, {it.oid: it for it in nics.networks(call, vm)}):
+        nic_groups.store(draft.update(vm), marked)
+    else:
+        _update_rows(draft, vm)
+
+
+DataMigration("nic-groups", Vm.KIND.rows, _migrate, Level.SAFE_DEFAULTS)
+
+
 def register(registry: Registry) -> None:
     """Register ``one.vm.attachsg``, ``one.vm.detachsg`` and ``one.vm.firewall``."""
     manage = verbs.needed(Right.MANAGE, Vm.KIND)
@@ -103,11 +124,11 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
     This needs no VM operation: every host that has the VM, or gets it, applies its firewall rows.
     """
     vm = call.load(Vm, oid)
-    rights = [needs(lifecycle.right(call, "sg-attach"), vm, Vm.KIND)]
+    call.authorize(needs(lifecycle.right(call, "sg-attach"), vm, Vm.KIND))
+    nic = devices.find(vm, "NIC", nic_id)
     if attaches:
-        rights.append(needs(Right.USE, call.load(SecurityGroup, group_id), SecurityGroup.KIND))
-    call.authorize(*rights)
-    if (nic := devices.find(vm, "NIC", nic_id)) is None:
+        nic_groups.authorize(call, nic_groups.network_of(call, nic or {}), nic or {}, group_id)
+    if nic is None:
         raise internal_error(f"VM {oid} doesn't have NIC id {nic_id}", attribute="NIC_ID")
     if vm.lifecycle_state is State.DONE:
         raise action_error(
@@ -115,16 +136,21 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
             attribute="VM_ID",
             reason=wording.in_state(vm.lifecycle_state.name),
         )
-    groups = filtering.group_ids(nic)
-    if attaches == (group_id in groups):
+    is_unfiltered = "VN_MAD" in nic and not filtering.is_filtered(nic)
+    if attaches and is_unfiltered and group_id != DEFAULT and call.has(Level.SAFE_DEFAULTS):
+        raise filtering.unenforced(nic, nic["NETWORK_ID"])
+    if (items := nic_groups.toggled(call, nic, group_id, attaches=attaches)) is None:
         where = "already in" if attaches else "is not in"
         raise action_error(
             f"VM {oid} SG {group_id} {where} NIC {nic_id}",
             attribute="SECGROUP_ID",
             reason=f"The NIC {'already has' if attaches else 'does not have'} this security group",
         )
+    groups = filtering.group_ids({**nic, **items})
+    if attaches and DEFAULT in filtering.group_ids(nic) - groups:
+        call.warn(f"Security group {group_id} replaces default. To keep both, attach default too.")
+    nic_groups.warn_if_mute(call, nic, groups)
     with Draft(call) as draft:
-        items = security.group_items(groups ^ {group_id}, are_own="NETWORK_ID" in nic)
         devices.update_nic(draft.update(vm), nic_id, items)
         done = "attached to" if attaches else "detached from"
         line = f"security group {group_id} {done} NIC {nic_id} by {call.caller.uname}"

@@ -4,7 +4,8 @@ Begin with ``nics``.
 
 nics          completes the NICs of a template, and takes their leases
 nic_links     bridge, VLAN and bandwidth settings
-security      security groups and spoofing filters
+nic_groups    which security groups a NIC names and inherits
+security      spoofing filters, and a NIC's filter for its host
 closed_nics   reports NICs whose firewall rules do not fit on their host
 own_links     the settings in which an imported NIC overrides its network
 routers       the NICs of virtual routers

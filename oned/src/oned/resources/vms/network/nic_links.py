@@ -13,7 +13,7 @@ from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.calls.call import Call
 from oned.model.common import checks
 from oned.resources.networks import bandwidth, drivers, links, updates
-from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS, OVS_FILTERING
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS
 from oned.resources.networks.model import Network
 from oned.resources.vms.network import own_links
 from oned.resources.vms.network.own_links import OWN_LINK
@@ -100,8 +100,8 @@ def relinked(nic: Items, link: Items, defaults: Items, own: Collection[str]) -> 
     """Return a copy of a NIC, alias or PCI NIC with the settings of ``link``, except for ``own``.
 
     ``defaults`` is the VM's NIC_DEFAULT. The NIC also keeps its bridge and its own bandwidth
-    limits. If ``link`` has another bridge or kind of driver, only limits and Open vSwitch filtering
-    are updated. A PCI NIC gets only VLAN_ID.
+    limits. If ``link`` has another bridge or kind of driver, only limits and filtering are
+    updated. A PCI NIC gets only VLAN_ID.
     """
     if "PCI_ID" in nic:
         if "VLAN_ID" in own or nic.get("VLAN_ID") == link.get("VLAN_ID"):
@@ -114,10 +114,11 @@ def relinked(nic: Items, link: Items, defaults: Items, own: Collection[str]) -> 
     items = dict(nic) | {
         key: value for key, value in limits.items() if _direction(key) not in own_directions
     }
-    items[OVS_FILTERING] = link.get(OVS_FILTERING, "")
     if follows(nic, link):
         items |= {key: link.get(key, "") for key in (*links.LIVE, VERSION) if key not in own}
         items[OWN_LINK] = " ".join(own)
+    # A NIC that names groups is filtered also where its network has yet to decide.
+    items |= {key: link.get(key) or nic.get(key, "") for key in drivers.SWITCHES}
     return checks.given(items)
 
 

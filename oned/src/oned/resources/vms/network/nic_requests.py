@@ -4,20 +4,17 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from oned.config.restricted import BANDWIDTH_LIMITS
-from oned.model.access.permissions import Right
-from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.networks import filtering, links, ranges
 from oned.resources.networks.filtering import FILTERS, GROUPS
 from oned.resources.networks.model import Network
-from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_links, nics, own_links
+from oned.resources.vms.network import nic_groups, nic_links, nics, own_links
 from oned.template.types import Integer
 
 Items = Mapping[str, str]
@@ -71,18 +68,27 @@ def own_items(network: Network | None, nic: Items, defaults: Items) -> dict[str,
     return items
 
 
-def groups(call: Call, number: int, nic: Items) -> tuple[dict[str, str], list[str]]:
+def groups(
+    call: Call, number: int, nic: Items, defaults: Items
+) -> tuple[dict[str, str], list[str]]:
     """Return the template items that request exactly a NIC's security groups, and warnings.
+
+    The copy of a NIC that follows its network does so too, unless ``defaults``, the VM's
+    NIC_DEFAULT, would give it other groups. An empty item must be left out.
 
     Groups that are deleted, or that the caller may not use, are left out with a warning about NIC
     ``number``. That lets less traffic pass, whereas keeping them would prevent the VM's creation.
     """
     wanted = filtering.group_ids(nic)
+    network = nic_groups.network_of(call, nic)
     usable = set()
     for oid in wanted:
         with suppress(Failure):
-            call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
+            nic_groups.authorize(call, network, nic, oid)
             usable.add(oid)
+    own = nic_groups.own_ids(nic)
+    if own is not None and usable == wanted and not {GROUPS, INHERITED} & defaults.keys():
+        return {GROUPS: filtering.listed(own), INHERITED: ""}, []
     return {GROUPS: filtering.listed(usable), INHERITED: NONE}, [
         f"NIC {number} lacks security group {group_id}: it was deleted, or you may not use it."
         for group_id in sorted(wanted - usable)

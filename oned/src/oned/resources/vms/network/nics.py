@@ -20,13 +20,13 @@ from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.history import transitions
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_links, routers, security
+from oned.resources.vms.network import nic_groups, nic_links, routers, security
 from oned.template import Vector, types
 from oned.template.schema import misspelling_hint, nth
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 DERIVED = (
-    *(*nic_links.DERIVED, *ranges.PORTS, "SHARED", "PCI_ID"),
+    *(*nic_links.DERIVED, *ranges.PORTS, "SHARED", "PCI_ID", nic_groups.OWN),
     *("ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID"),
 )
 INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
@@ -172,6 +172,7 @@ def _alias(  # noqa: PLR0917
     if re.fullmatch(r"NIC[0-9]+_ALIAS[0-9]+", name):
         name = f"_{name}"
     alias = _nic(draft, vm, number, given | {"NAME": name or f"NIC{parent}_ALIAS{number}"})
+    security.check_alias(draft.call, alias, carrier, given)
     transitions.warn(draft, vm, *security.alias_warnings(alias, carrier, given))
     return alias | {"PARENT_ID": parent, "ALIAS_ID": str(_next_id(siblings, "ALIAS_ID"))}
 

@@ -21,10 +21,10 @@ OWN_LINK = "OWN_LINK"
 def differing(nic: Items, link: Items) -> list[str]:
     """Return the settings that ``nic`` may override, and sets to another value than ``link``.
 
-    It cannot override OVS_FILTERING, or the VLAN or VXLAN device that all NICs of its bridge share.
+    It cannot override the filtering, or the VLAN or VXLAN device that all NICs of its bridge share.
     """
     driver = drivers.DRIVERS.get(nic.get("VN_MAD", ""), drivers.Driver())
-    shared = (drivers.OVS_FILTERING, *(("PHYDEV", driver.uplink_id) if driver.uplink else ()))
+    shared = (*drivers.SWITCHES, *(("PHYDEV", driver.uplink_id) if driver.uplink else ()))
     return [
         key
         for key in links.LIVE

@@ -1,23 +1,23 @@
 """The security groups and spoofing filters of a VM's NICs."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from ipaddress import IPv6Address
 
 from oned.agent.protocol.rulesets import Port
-from oned.model.access.permissions import Right
-from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
-from oned.resources.networks import drivers, filtering
+from oned.model.tables.levels import Level
+from oned.resources.networks import drivers, filtering, groups
 from oned.resources.networks.filtering import FILTERS, GROUPS, GROUPS_MAX, IP_FILTER, MAC_FILTER
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import SLAAC
+from oned.resources.secgroups import peers
 from oned.resources.secgroups.enforcement import IP_KEYS
-from oned.resources.secgroups.model import DEFAULT, SecurityGroup
-from oned.resources.vms.attributes.security import INHERITED, NONE
+from oned.resources.secgroups.model import DEFAULT
 from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nic_groups
 from oned.template import types
 
 Items = Mapping[str, str]
@@ -28,44 +28,33 @@ FILTER_NAME = types.Pattern(r"[\w.:-]{1,128}", "the name of a network filter of 
 def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
     """Return a copy of a leased NIC with its network's security groups and spoofing filters added.
 
-    The NIC's INHERITED_SECURITY_GROUPS, if set, replaces the network's groups. ``given`` is the NIC
-    as the user wrote it, without NIC_DEFAULT. Only ``given`` can turn off a filter of the network,
-    because anybody may write NIC_DEFAULT.
+    ``given`` is the NIC as the user wrote it, without NIC_DEFAULT. Only ``given`` can turn off a
+    filter of the network, because anybody may write NIC_DEFAULT.
 
     Raises ``Failure`` if the caller may not use a group.
     """
-    leased = network.find_range(range_id := int(nic["AR_ID"]))
-    items = dict(nic)
+    range_id = int(nic["AR_ID"])
+    items = nic_groups.resolved(call, network, nic, given)
     for key, text in network.attributes(range_id, FILTERS).items():
         if key not in given and types.BOOLEAN.read(text, False):
             items[key] = "YES"
-    named = filtering.group_ids(network.template)
-    named |= filtering.group_ids(leased.attributes if leased else {})
-    offered = existing(call, named)  # A network keeps the ID of a group that was deleted.
-    instead = items.pop(INHERITED, "")
-    groups = existing(call, filtering.group_ids({GROUPS: instead})) if instead else set(offered)
-    groups |= filtering.group_ids(given if INHERITED in given else nic)
-    with checks.about(GROUPS):
-        for oid in sorted(groups):
-            call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
-    return items | group_items(groups, are_own=groups != offered)
-
-
-def existing(call: Call, ids: Iterable[int]) -> set[int]:
-    """Return those of the security group IDs that still exist."""
-    return {oid for oid in ids if call.peek(SecurityGroup, oid)}
-
-
-def group_items(groups: set[int], *, are_own: bool) -> dict[str, str]:
-    """Return the NIC item SECURITY_GROUPS that lists the IDs ``groups``.
-
-    ``are_own`` means that they differ from the network's groups. They are then repeated as
-    INHERITED_SECURITY_GROUPS, because OpenNebula's ``onevm save`` drops SECURITY_GROUPS from a NIC.
-    """
-    items = {GROUPS: filtering.listed(groups)}
-    if are_own:
-        items[INHERITED] = items[GROUPS] or NONE
     return items
+
+
+def check_alias(call: Call, alias: Items, parent: Items, given: Items) -> None:
+    """Refuse the groups that an alias names, and that neither its parent NIC nor its network has.
+
+    Only the parent's port is filtered.
+    """
+    network = nic_groups.network_of(call, alias)
+    offered = groups.listed(network, int(alias["AR_ID"])) if network else set()
+    named = filtering.group_ids(given) - offered - filtering.group_ids(parent) - {DEFAULT}
+    if named and call.has(Level.SAFE_DEFAULTS):
+        raise action_error(
+            f"An alias has the security groups of its parent. Attach {filtering.listed(named)} to"
+            f" NIC {parent['NIC_ID']} instead",
+            attribute=GROUPS,
+        )
 
 
 def alias_warnings(alias: Items, parent: Items, given: Items) -> Iterator[str]:
@@ -93,15 +82,15 @@ def group_ids(vm: Vm) -> set[int]:
     An alias has those of its parent.
     """
     connected = (nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" in nic)
-    groups = {oid for nic in connected for oid in filtering.group_ids(nic)}
-    if len(groups) > GROUPS_MAX:
+    ids = {oid for nic in connected for oid in filtering.group_ids(nic)}
+    if len(ids) > GROUPS_MAX:
         raise action_error(
             f"A VM can have at most {GROUPS_MAX} security groups", attribute="SECGROUP_ID"
         )
-    return groups
+    return ids
 
 
-def ports(vm: Vm) -> str:
+def ports(call: Call, vm: Vm) -> str:
     """Return the filters of the VM's NICs as JSON by tap name, or "" if there are none to enforce.
 
     This is the body of the VM's ``Ports`` rows.
@@ -109,7 +98,11 @@ def ports(vm: Vm) -> str:
     if vm.read_only:  # Its host keeps the rules that OpenNebula gave it.
         return ""
     filtered = filter(filtering.is_filtered, vm.spec.vectors("NIC"))
-    by_tap = {nic["TARGET"]: _port(vm, nic) for nic in filtered}
+    by_tap = {}
+    for nic in filtered:
+        port = by_tap[nic["TARGET"]] = _port(vm, nic)
+        if "NETWORK_ID" in nic and call.has(Level.SAFE_DEFAULTS):
+            port["peers"] = peers.key_of(nic, vm.gid)
     return json.dumps(by_tap, separators=(",", ":")) if by_tap else ""
 
 

@@ -6,15 +6,17 @@ from oned.agent.protocol.links import Uplink
 from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure
 from oned.model.comparison import Standing
 from oned.model.vm_states import State
-from oned.resources.networks import Network, bandwidth, updates
-from oned.resources.networks.updates import ERROR, MARKS, UPDATED, UPDATING
+from oned.resources.networks import Network, bandwidth, filtering, updates
+from oned.resources.networks.updates import ERROR, MARKS, REGROUP, UPDATED, UPDATING
 from oned.resources.vms import lifecycle
+from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_links, nics
+from oned.resources.vms.network import nic_groups, nic_links, nics
 from oned.resources.vms.steps.teardown import UNPLACED
 from oned.resources.vms.storage import stored_files
 from oned.template import Vector
@@ -122,9 +124,26 @@ def _is_on(device: Vector, network_id: int) -> bool:
     return "AR_ID" in device and device.get("NETWORK_ID") == str(network_id)
 
 
+def _regroup(draft: Draft, vm: Vm, network_id: int) -> bool:
+    """Give the NICs that follow a network its security groups, which hosts then apply.
+
+    Returns False, and changes nothing, if the VM would have too many.
+    """
+    try:
+        devices = nic_groups.follow(draft.call, vm, draft.call.view(Network, network_id))
+        filtering.listed(set[int]().union(*map(filtering.group_ids, devices.get("NIC", ()))))
+    except Failure:
+        return False
+    if devices:
+        nic_groups.store(draft.update(vm), devices)
+        transitions.log(draft, vm, "I", f"NICs get the security groups of network {network_id}")
+    return True
+
+
 def visit(call: Call, network_id: int, oid: int) -> None:
     """Begin to update the VM ``oid`` if the network lists it as outdated and its state allows.
 
+    Its NICs get the network's security groups at once, in any state.
     A VM that no longer uses the network is only marked as updated. A VM whose update has failed is
     skipped while it is RUNNING. So is a VM that was found to differ after a restore of the zone,
     until it is reclaimed.
@@ -140,10 +159,14 @@ def visit(call: Call, network_id: int, oid: int) -> None:
             or all(network.oid != network_id for network in nics.networks(call, vm))
         ):
             updates.set_status(draft, network_id, oid, UPDATED)
-        elif mark.status == ERROR and vm.lifecycle_state is State.RUNNING:
-            return
         elif comparison.standing(call.reader, oid) in (Standing.DIFFERS, Standing.ENDED):
             return  # It is visited again when it is reclaimed.
+        elif not _regroup(draft, vm, network_id):
+            updates.set_status(draft, network_id, oid, ERROR)
+        elif mark.status == REGROUP:
+            updates.set_status(draft, network_id, oid, UPDATED)
+        elif mark.status == ERROR and vm.lifecycle_state is State.RUNNING:
+            return
         elif lifecycle.accepts(draft, vm, operation):
             cause = f"update of virtual network {network_id}"
             resched = vm.resched

@@ -20,7 +20,7 @@ from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.attributes.security import INHERITED, NONE
-from oned.resources.vms.network import nic_links
+from oned.resources.vms.network import nic_groups, nic_links
 from oned.resources.zone.reclaiming.intake import Intake
 from oned.template import Vector
 
@@ -63,6 +63,7 @@ def _find_groups(intake: Intake, nic: dict[str, str], *, are_needed: bool) -> No
             )
     if new_ids != filtering.group_ids(nic):
         nic[filtering.GROUPS] = filtering.listed(new_ids)
+        nic.pop(nic_groups.OWN, None)  # It has the former IDs.
         if INHERITED in nic:
             nic[INHERITED] = nic[filtering.GROUPS] or NONE
 
