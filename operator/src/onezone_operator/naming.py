@@ -67,7 +67,6 @@ ZONE_LABEL: Final = f"{GROUP}/zone"
 """On every object of a zone: the name of its OneZone."""
 
 MANAGED_BY_LABEL: Final = "app.kubernetes.io/managed-by"
-POD_INDEX_LABEL: Final = "apps.kubernetes.io/pod-index"
 REVISION_LABEL: Final = "controller-revision-hash"
 SERVICE_NAME_LABEL: Final = "kubernetes.io/service-name"
 SLICE_MANAGED_BY_LABEL: Final = "endpointslice.kubernetes.io/managed-by"
@@ -108,9 +107,6 @@ UUID_ANNOTATION: Final = f"{GROUP}/zone-uuid"
 
 BOOTSTRAPPED_ANNOTATION: Final = f"{GROUP}/bootstrapped"
 """On the CA's Secret: the zone's database exists, and must never be created again."""
-
-APPLIED_ANNOTATION: Final = f"{GROUP}/applied"
-"""On the leader's EndpointSlice: its writer's last log entry, which reveals reverted volumes."""
 
 TERM_ANNOTATION: Final = f"{GROUP}/term"
 """On the leader's EndpointSlice: the Raft term of its writer. An older term cannot overwrite it."""
@@ -248,8 +244,6 @@ stay within 63 characters."""
 
 BACKUP_NAME_MAX: Final = 54
 """Longest name of a OneZoneBackup: its Jobs' names must stay within 63 characters."""
-
-MANAGED_SELECTOR: Final = f"{MANAGED_BY_LABEL}={OPERATOR}"
 
 
 def server_name(zone: str, ordinal: int) -> str:

@@ -216,3 +216,14 @@ async def test_a_restore_in_place_keeps_the_backups_of_the_former_history():
     await pass_nights(world, 3)
     assert (len(world.stored), backup.status.location in world.stored) == (2, True)
     assert backup.name in world.zone().status.condition("BackupReady").message
+
+
+async def test_a_key_that_the_zone_lets_go_keeps_its_other_owners():
+    world = await build("Retain")
+    other = {"apiVersion": "v1", "kind": "ConfigMap", "name": "vault", "uid": "uid-vault"}
+    world.objects["Secret", "zone-ca"]["metadata"]["ownerReferences"] = [
+        build_owner(world.zone()),
+        other,
+    ]
+    await world.run_pass()
+    assert world.objects["Secret", "zone-ca"]["metadata"]["ownerReferences"] == [other]

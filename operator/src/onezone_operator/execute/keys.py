@@ -17,7 +17,6 @@ from onezone_operator.kube.apply import (
     read_secret,
     replace_secret,
     secret_data,
-    set_secret_owner,
 )
 from onezone_operator.kube.authority import (
     NEXT_CERTIFICATE,
@@ -52,7 +51,6 @@ from onezone_operator.reconcile.steps import (
     PromoteAuthority,
     RecordBootstrap,
     RetireAuthority,
-    SetCredentialsOwner,
 )
 
 KeyStep = (
@@ -60,7 +58,6 @@ KeyStep = (
     | CreateCredentials
     | CreateSshKey
     | RestoreSecret
-    | SetCredentialsOwner
     | RecordBootstrap
     | IssueCertificates
     | DropCertificates
@@ -84,11 +81,6 @@ class Keys:
     async def execute(self, step: KeyStep) -> None:
         """Execute the step with the method that is registered for its type."""
         raise NotImplementedError(type(step).__name__)
-
-    @execute.register
-    async def _set_credentials_owner(self, step: SetCredentialsOwner) -> None:
-        """Set or remove the owner reference by which a Secret is deleted with the OneZone."""
-        await set_secret_owner(self.kube, self.zone, step.secret, owned=step.owned)
 
     @execute.register
     async def _restore_secret(self, step: RestoreSecret) -> None:

@@ -221,18 +221,6 @@ async def annotate_secret(
     )
 
 
-async def set_secret_owner(kube: KubeApi, zone: OneZone, name: str, *, owned: bool) -> None:
-    """Set or remove a Secret's owner, which decides whether it is deleted with the OneZone."""
-    owners = build_metadata(zone, name)["ownerReferences"] if owned else []
-    await kube.patch(
-        "Secret",
-        zone.namespace,
-        name,
-        {"metadata": {"ownerReferences": owners}},
-        manager=naming.SECRET_FIELD_MANAGER,
-    )
-
-
 async def protect_object(kube: KubeApi, zone: OneZone, key: ObjectKey) -> None:
     """Add the annotations that keep Argo CD from pruning an object. Existing values stay.
 

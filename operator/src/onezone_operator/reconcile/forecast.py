@@ -57,7 +57,6 @@ from onezone_operator.reconcile.steps import (
     RepairRoute,
     ReplacePod,
     SendBackupReport,
-    SetCredentialsOwner,
     SetReplicas,
     Step,
     Wait,
@@ -128,13 +127,13 @@ def _(_: RecordBootstrap, world: _World) -> ObservedZone:
 
 @_after.register
 def _(_: CreateCredentials, world: _World) -> ObservedZone:
-    observed = _with_secret(world, naming.auth_secret_name(world.zone.name), owned=False)
+    observed = _with_secret(world, naming.auth_secret_name(world.zone.name))
     return replace(observed, has_credentials=True)
 
 
 @_after.register
 def _(_: CreateSshKey, world: _World) -> ObservedZone:
-    observed = _with_secret(world, naming.ssh_secret_name(world.zone.name), owned=False)
+    observed = _with_secret(world, naming.ssh_secret_name(world.zone.name))
     return replace(observed, keys=replace(observed.keys, lacks_ssh_key=False))
 
 
@@ -158,6 +157,9 @@ def _(step: PatchObject, world: _World) -> ObservedZone | None:
     """Return the facts with the object patched, or with its pending label patch marked as done."""
     key = (step.kind, step.name)
     observed = world.observed
+    if step.part == "owner" and (live := observed.objects.get(key)):
+        patched = live | {"metadata": live["metadata"] | step.change["metadata"]}
+        return replace(observed, objects={**observed.objects, key: patched})
     if step.part == "owner":
         volumes = (
             replace(it, owners=()) if it.name == step.name else it for it in observed.volumes
@@ -176,14 +178,6 @@ def _(step: PatchObject, world: _World) -> ObservedZone | None:
 def _(_: ProtectObjects, world: _World) -> ObservedZone:
     """Return the facts with no object left that lacks the annotations against pruning."""
     return replace(world.observed, unprotected=())
-
-
-@_after.register
-def _(step: SetCredentialsOwner, world: _World) -> ObservedZone:
-    """Return the facts in which the OneZone owns ``step.secret`` exactly if ``step.owned`` is
-    set.
-    """
-    return _with_secret(world, step.secret, owned=step.owned)
 
 
 @_after.register
@@ -368,21 +362,11 @@ def _with_api_certificate(
     return replace(observed, api_certificate=certificate)
 
 
-def _with_secret(world: _World, name: str, *, owned: bool) -> ObservedZone:
-    """Return the facts with a Secret of this name, which the OneZone owns if ``owned`` is set."""
-    zone = world.zone
-    observed = world.observed
-    owner = [{"kind": naming.KIND, "uid": zone.metadata.uid}] if owned else []
-    secret = {
-        "kind": "Secret",
-        "metadata": {
-            "name": name,
-            "labels": naming.object_labels(zone.name),
-            "ownerReferences": owner,
-        },
-    }
-    objects = {**observed.objects, ("Secret", name): secret}
-    return replace(observed, objects=objects)
+def _with_secret(world: _World, name: str) -> ObservedZone:
+    """Return the facts with a Secret of this name, which has no owner."""
+    metadata = {"name": name, "labels": naming.object_labels(world.zone.name)}
+    secret = {"kind": "Secret", "metadata": metadata}
+    return replace(world.observed, objects={**world.observed.objects, ("Secret", name): secret})
 
 
 def _with_object(observed: ObservedZone, manifest: Manifest, now: datetime) -> ObservedZone:

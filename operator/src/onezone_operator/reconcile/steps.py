@@ -158,20 +158,6 @@ class WriteConfigSecret(Step):
 
 
 @dataclass(frozen=True, slots=True)
-class SetCredentialsOwner(Step):
-    """Set whether a Secret is deleted with the OneZone, or retained like the volumes."""
-
-    secret: str
-    owned: bool
-
-    @property
-    def sentence(self) -> str:
-        if self.owned:
-            return f"Marking Secret {self.secret} for deletion with the OneZone"
-        return f"Marking Secret {self.secret} to outlive the OneZone"
-
-
-@dataclass(frozen=True, slots=True)
 class ProtectObjects(Step):
     """Annotate kept objects that lack the annotations, so that Argo CD never prunes them."""
 

@@ -17,6 +17,7 @@ from onezone_operator.reconcile.objects.certificates import (
     plan_api_certificate,
     plan_peers_certificates,
 )
+from onezone_operator.reconcile.objects.patches import build_owner_patch
 from onezone_operator.reconcile.refusals import unless_refused
 from onezone_operator.reconcile.steps import (
     CreateAuthority,
@@ -24,13 +25,12 @@ from onezone_operator.reconcile.steps import (
     CreateSshKey,
     IssueCertificates,
     RecordBootstrap,
-    SetCredentialsOwner,
     SetReplicas,
     Step,
     Wait,
 )
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
-from onezone_operator.resources.metadata import is_foreign
+from onezone_operator.resources.metadata import build_metadata, is_foreign
 
 
 def plan_secrets(
@@ -71,7 +71,8 @@ def _plan_adoption(zone: OneZone, observed: ObservedZone) -> Step | None:
     name = naming.tls_secret_name(zone.name)
     live = observed.objects.get(("Secret", name)) if zone.spec.tls.is_own else None
     if live and not live["metadata"].get("ownerReferences") and not is_foreign(zone, live):
-        return SetCredentialsOwner(name, owned=True)
+        owners = build_metadata(zone, name)["ownerReferences"]
+        return build_owner_patch("Secret", name, live["metadata"]["resourceVersion"], owners)
     return None
 
 

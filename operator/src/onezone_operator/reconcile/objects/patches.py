@@ -31,6 +31,12 @@ class PatchObject(Step):
         return f"Updating the {self.part} of {self.kind} {self.name}"
 
 
+def build_owner_patch(kind: str, name: str, version: str, owners: list[Manifest]) -> PatchObject:
+    """Return the step that gives an object exactly these ``owners``, unless it has changed."""
+    metadata = {"resourceVersion": version, "ownerReferences": owners}
+    return PatchObject(kind, name, "owner", {"metadata": metadata})
+
+
 def plan_prune_protection(observed: ObservedZone) -> Step | None:
     """Plan to annotate the kept Secrets and PVCs that Argo CD could prune, or return None."""
     return ProtectObjects(observed.unprotected) if observed.unprotected else None

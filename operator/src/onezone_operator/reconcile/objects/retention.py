@@ -6,13 +6,14 @@ the OneZone while the operator deletes them, if the spec still says so at that m
 """
 
 from dataclasses import dataclass
+from itertools import chain
 
 from onezone_operator import naming
 from onezone_operator.models.inventory import LOGIN, VOLUME
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.backup.ownership import find_awaited_backup
-from onezone_operator.reconcile.objects.patches import PatchObject
+from onezone_operator.reconcile.objects.patches import PatchObject, build_owner_patch
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.refusals import find_refusal, unless_refused
 from onezone_operator.reconcile.servers.lost_volumes import volume_of
@@ -20,7 +21,6 @@ from onezone_operator.reconcile.steps import (
     DeleteObject,
     DeleteVolume,
     Nothing,
-    SetCredentialsOwner,
     Step,
     Wait,
 )
@@ -49,14 +49,18 @@ class SetFinalizer(Step):
 
 def plan_release(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Plan to take a PVC or key away from the OneZone that owns it, as in 0.7; or return None."""
-    for name, live in _identity_secrets(zone, observed).items():
-        if is_owned(zone, live):
-            return SetCredentialsOwner(name, owned=False)
-    for volume in observed.volumes:
-        others = [owner for owner in volume.owners if owner.get("uid") != zone.metadata.uid]
-        if len(others) < len(volume.owners) and not volume.is_terminating:
-            metadata = {"resourceVersion": volume.version, "ownerReferences": others}
-            return PatchObject(VOLUME, volume.name, "owner", {"metadata": metadata})
+    secrets = (
+        ("Secret", name, live["metadata"]["resourceVersion"], live["metadata"]["ownerReferences"])
+        for name, live in _identity_secrets(zone, observed).items()
+        if is_owned(zone, live)
+    )
+    volumes = (
+        (VOLUME, it.name, it.version, it.owners) for it in observed.volumes if not it.is_terminating
+    )
+    for kind, name, version, owners in chain(secrets, volumes):
+        others = [owner for owner in owners if owner.get("uid") != zone.metadata.uid]
+        if len(others) < len(owners):
+            return build_owner_patch(kind, name, version, others)
     return None
 
 
