@@ -10,8 +10,8 @@ from xmlrpc.client import Fault
 
 import pytest
 
+from oned.cli.authorities import LISTINGS_MAX
 from oned.cli.client import (
-    LISTINGS_MAX,
     ApiError,
     Client,
     ClientError,

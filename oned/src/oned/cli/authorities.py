@@ -21,6 +21,14 @@ lazy from oned.agent.pem import certificate_fault
 lazy from oned.cli.settings import server_variables
 lazy from oned.config import Config, load_config
 
+CERTIFICATES_MAX = 1000
+"""The most files that are read from ONE_CERT_DIR."""
+
+CERTIFICATE_BYTES = 2**20
+
+LISTINGS_MAX = 5
+"""The most attempts to read a directory whose files are being replaced."""
+
 _SUFFIXES = (".cer", ".cert", ".crt", ".der", ".pem")
 
 
@@ -84,6 +92,28 @@ def context_of(pem: str) -> ssl.SSLContext:
     if pem:
         context.load_verify_locations(cadata=pem)
     return context
+
+
+def read_directory(directory: Path) -> dict[Path, bytes | None]:
+    """Return the contents of a directory's files, and retry if one vanishes.
+
+    Files beyond the limits of number and size have None. Files are replaced by renaming, or on
+    Kubernetes by changing a link. In both cases, a listed name may be gone by the time it is read.
+
+    Raises:
+        OSError: the directory or a file cannot be read.
+    """
+    for _ in range(LISTINGS_MAX - 1):
+        with suppress(FileNotFoundError):
+            return _read_listed(directory)
+    return _read_listed(directory)
+
+
+def _read_listed(directory: Path) -> dict[Path, bytes | None]:
+    """List a directory once, and return each file's content, or None if it exceeds a limit."""
+    files = sorted(path for path in directory.iterdir() if path.is_file())
+    small = (path for path in files[:CERTIFICATES_MAX] if path.stat().st_size <= CERTIFICATE_BYTES)
+    return dict.fromkeys(files) | {path: path.read_bytes() for path in small}
 
 
 def trust(context: ssl.SSLContext, files: Mapping[Path, bytes | None]) -> list[str]:

@@ -45,14 +45,6 @@ lazy from oned.template.types import BOOLEAN, BadValue
 DEFAULT_TIMEOUT_SECONDS = 60.0
 """Longer than any wait inside the front-end, so that its own answer arrives first."""
 
-CERTIFICATES_MAX = 1000
-"""The most files that are read from ONE_CERT_DIR."""
-
-CERTIFICATE_BYTES = 2**20
-
-LISTINGS_MAX = 5
-"""The most attempts to read a directory whose files are being replaced."""
-
 MAXIMUM_ANSWER = 2**30
 """The largest answer, in bytes."""
 
@@ -592,40 +584,17 @@ def _tls(environ: Mapping[str, str]) -> ssl.SSLContext | None:
 def load_authorities(context: ssl.SSLContext, directory: Path) -> None:
     """Trust the certificates in a directory's files, whatever the files are called.
 
-    Files beyond ``CERTIFICATES_MAX``, and those larger than ``CERTIFICATE_BYTES``, are skipped.
     Print a warning on standard error for each of the first ten skipped or unusable certificates.
 
     Raises:
         ClientError: the directory or one of its files cannot be read.
     """
     try:
-        files = _read_files(directory)
+        files = authorities.read_directory(directory)
     except OSError as error:
         raise ClientError(f"{directory}: {_reason(error)}") from None
     for warning in authorities.trust(context, files)[:10]:
         sys.stderr.write(f"Warning: {printable(warning)}\n")
-
-
-def _read_files(directory: Path) -> dict[Path, bytes | None]:
-    """Return the contents of a directory's files, and retry if one vanishes.
-
-    Files beyond the limits of number and size have None. Files are replaced by renaming, or on
-    Kubernetes by changing a link. In both cases, a listed name may be gone by the time it is read.
-
-    Raises:
-        OSError: the directory or a file cannot be read.
-    """
-    for _ in range(LISTINGS_MAX - 1):
-        with contextlib.suppress(FileNotFoundError):
-            return _read_listed(directory)
-    return _read_listed(directory)
-
-
-def _read_listed(directory: Path) -> dict[Path, bytes | None]:
-    """List a directory once, and return each file's content, or None if it exceeds a limit."""
-    files = sorted(path for path in directory.iterdir() if path.is_file())
-    small = (path for path in files[:CERTIFICATES_MAX] if path.stat().st_size <= CERTIFICATE_BYTES)
-    return dict.fromkeys(files) | {path: path.read_bytes() for path in small}
 
 
 def _reason(error: OSError) -> str:

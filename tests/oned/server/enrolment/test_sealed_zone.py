@@ -146,7 +146,7 @@ def test_a_followers_backup_and_the_key_bring_the_zone_back(first, machine, tmp_
     restore = ("onedb", "restore", file, "--recovery-key", key)
     new.refuses("give --recovery-key", *restore[:3])
     assert "sealed by follower" in new.succeeds(*restore)
-    new.refuses("-f puts it aside", *restore)
+    assert "rebuild the zone" not in new.succeeds(*restore), "a repetition only finishes it"
     assert "Files written: 0" in new.succeeds(*restore, "--force")
     assert {name: (new.home / name).read_bytes() for name in IDENTITY} == identity
     assert (new.home / IDENTITY[-1]).stat().st_mode & 0o777 == 0o750

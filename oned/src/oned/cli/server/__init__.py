@@ -3,6 +3,8 @@
 Begin with ``main``.
 
 main          the commands of ``oned``
+options       the options that ``oned`` and ``onedb`` share
+pki_commands  the commands of ``oned pki``
 bootstrapping ``bootstrap``; ``joining`` and ``inviting`` are alike
 steps         executes the plan of these, of ``setup`` and of ``onedb restore``
 units         the package's systemd units

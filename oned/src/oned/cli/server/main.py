@@ -8,12 +8,12 @@ from pathlib import Path
 import click
 
 from oned.base import advice
-from oned.base.constants import CA_PORT
-from oned.base.errors import ConfigError, PeerError
+from oned.base.errors import ConfigError
 from oned.cli import startup
 from oned.cli.command import exit_code, run, version_text
-from oned.cli.server import rotating
-from oned.cli.settings import adopt_server_variables, default_path, settings
+from oned.cli.server import pki_commands
+from oned.cli.server.options import config_option, default_ca
+from oned.cli.settings import default_path, settings
 from oned.cli.terminal import echo
 from oned.cli.topics import TopicGroup
 from oned.config import (
@@ -23,8 +23,6 @@ from oned.config import (
     retention,
 )
 from oned.config.installation import installation_of
-from oned.net import pki
-from oned.net.pki.latest_keys import LatestKeys
 lazy from oned.cli.server import (
     bootstrapping,
     draining,
@@ -46,34 +44,13 @@ EXIT_FAILURE = 1
 _HELP = {"help_option_names": ["-h", "--help"]}
 
 
-def _default_ca() -> Path:
-    """Return the default directory of the zone's CA: ``ca`` beside oned.conf."""
-    return default_path().with_name("ca")
-
-
-def _adopt_variables(_context: click.Context, _option: click.Parameter, path: Path) -> Path:
-    """Load the oned.env beside the ``--config`` path into ``os.environ``, and return the path."""
-    adopt_server_variables(path)
-    return path
-
-
-config_option = click.option(
-    "-c",
-    "--config",
-    "config_path",
-    type=click.Path(path_type=Path, dir_okay=False),
-    default=default_path,
-    show_default="/etc/one/oned.conf",
-    callback=_adopt_variables,
-    is_eager=True,  # The defaults of other options depend on the variables.
-    help="The server's oned.conf",
-)
-
-
 @click.group(cls=TopicGroup, context_settings=_HELP)
 @click.version_option(None, "-V", "--version", message=version_text("oned"), package_name="oned")
 def oned() -> None:
     """OneZone's server: an OpenNebula front-end daemon, kept available by Raft."""
+
+
+oned.add_command(pki_commands.certificates)
 
 
 @oned.command()
@@ -378,158 +355,7 @@ def move(addresses: tuple[str, ...], config_path: Path, peers: tuple[str, ...]) 
     ADDRESS is a host name, an IP address, or the whole URL of the API. The command can be repeated,
     also to correct an address.
     """
-    moving.move(*settings(config_path), _default_ca(), addresses, peers)
-
-
-@oned.group("pki", cls=TopicGroup, path="oned pki")
-def certificates() -> None:
-    """Manage the CA and the certificates of a zone."""
-
-
-@certificates.command("ca")
-@click.option(
-    "--dir",
-    "directory",
-    type=click.Path(path_type=Path, file_okay=False),
-    default=_default_ca,
-    show_default="/etc/one/ca",
-    help="Directory for ca.crt and ca.key. Keep it on one machine, if possible not a server",
-)
-@click.option("--zone-uuid", metavar="UUID", help="The zone's uuid; a new one unless given")
-def create_authority(directory: Path, zone_uuid: str | None) -> None:
-    """Create the CA of a new zone."""
-    authority = pki.create_authority(directory, zone_uuid)
-    echo(f"CA of zone {authority.zone_uuid} in {directory}")
-
-
-@certificates.command("server")
-@click.argument("name")
-@click.option(
-    "--ca",
-    "ca_directory",
-    type=click.Path(path_type=Path, file_okay=False),
-    default=_default_ca,
-    show_default="/etc/one/ca",
-    help="Directory of the CA",
-)
-@click.option(
-    "--host",
-    "hosts",
-    multiple=True,
-    metavar="HOST",
-    help="A DNS name or address of the server; may be repeated",
-)
-@click.option(
-    "--out",
-    "directory",
-    type=click.Path(path_type=Path, file_okay=False),
-    required=True,
-    help="Directory for NAME.crt, NAME.key and ca.crt: the server's PEER/DIRECTORY",
-)
-def issue_server(name: str, ca_directory: Path, hosts: tuple[str, ...], directory: Path) -> None:
-    """Issue or renew the certificate of server NAME."""
-    authority = pki.load_authority(ca_directory)
-    path = pki.issue_server(authority, name, hosts=hosts or (name,), directory=directory)
-    echo(f"Certificate of {name} in zone {authority.zone_uuid}: {path}")
-    try:
-        LatestKeys(ca_directory).note_issued(name, pki.read_authorities(path)[0])
-    except PeerError as error:  # The CA may be on read-only media.
-        echo(f"Warning: its key is not recorded as the server's latest: {error}", err=True)
-
-
-@certificates.command("serve")
-@config_option
-@click.option(
-    "--port",
-    default=CA_PORT,
-    show_default=True,
-    type=click.IntRange(1, 65535),
-    help="Port to listen at",
-)
-def serve_ca(config_path: Path, port: int) -> None:
-    """Let machines join the zone, and servers renew their certificates.
-
-    For the server that has the CA's key, beside "oned serve".
-    """
-    enrolment.serve_ca(*settings(config_path), _default_ca(), port)
-
-
-@certificates.command("renew")
-@config_option
-@click.option(
-    "--from",
-    "address",
-    metavar="ADDRESS",
-    help="The server that has the zone's CA (default: this one, or the one that answers for it)",
-)
-@click.option("--trust", metavar="SHA256", help="Trust this new CA, which replaces a lost one")
-def renew(config_path: Path, address: str | None, trust: str | None) -> None:
-    """Renew this server's certificates if they are due. Run this once a day.
-
-    They are due in the last third of their validity, and after each stage of "rotate". The API's is
-    also due if it lacks this server's address, the floating IP or the zone's endpoint. A running
-    server loads the new ones without a restart.
-    """
-    enrolment.renew(*settings(config_path), _default_ca(), address, trust or "")
-
-
-@certificates.command("api")
-@click.option(
-    "--ca",
-    "ca_directory",
-    type=click.Path(path_type=Path, file_okay=False),
-    default=_default_ca,
-    show_default="/etc/one/ca",
-    help="Directory of the CA",
-)
-@click.option(
-    "--host",
-    "hosts",
-    multiple=True,
-    required=True,
-    metavar="HOST",
-    help="A DNS name or address in the URLs that clients use; may be repeated",
-)
-@click.option(
-    "--out",
-    "directory",
-    type=click.Path(path_type=Path, file_okay=False),
-    required=True,
-    help="Directory for tls.crt, tls.key and ca.crt, for API_TLS in oned.conf",
-)
-def issue_api(ca_directory: Path, hosts: tuple[str, ...], directory: Path) -> None:
-    """Issue or renew a certificate for the API port.
-
-    A running server loads the new one automatically.
-    """
-    authority = pki.load_authority(ca_directory)
-    path = pki.issue_api(authority, hosts=hosts, directory=directory)
-    echo(f"Certificate for {', '.join(hosts)}: {path}")
-
-
-@certificates.command("rotate")
-@click.option(
-    "--ca",
-    "ca_directory",
-    type=click.Path(path_type=Path, file_okay=False),
-    default=_default_ca,
-    show_default="/etc/one/ca",
-    help="Directory of the CA",
-)
-@click.option(
-    "--lost",
-    type=click.Path(path_type=Path, dir_okay=False),
-    metavar="FILE",
-    help="Begin without the CA's key. FILE is a server's ca.crt, such as /etc/one/peers/ca.crt",
-)
-def rotate_authority(ca_directory: Path, lost: Path | None) -> None:
-    """Replace the zone's CA in three stages, without downtime.
-
-    Run it three times, and "oned pki renew" on every running server after each. After the third
-    stage no certificate of the old CA is accepted: neither a removed server's, nor one that
-    somebody made with a stolen ca.key.
-    """
-    rotating.rotate(ca_directory, lost)
+    moving.move(*settings(config_path), default_ca(), addresses, peers)
 
 
 @oned.command()

@@ -9,9 +9,9 @@ import click
 
 from oned.base.errors import StorageError
 from oned.cli.command import argument
-from oned.cli.server.main import config_option
 from oned.cli.server.onedb import freshness
 from oned.cli.server.onedb.group import onedb, recovery_key_option, scratch_option
+from oned.cli.server.options import config_option
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.server.restoring import Outcome

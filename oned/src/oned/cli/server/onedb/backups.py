@@ -20,7 +20,6 @@ from oned.cli.command import argument
 from oned.cli.credentials import find_session
 from oned.cli.server import sealer
 from oned.cli.server.backup_check import ends_in_order, examine
-from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb import freshness, sources
 from oned.cli.server.onedb.group import (
@@ -32,6 +31,7 @@ from oned.cli.server.onedb.group import (
     scratch_in,
     scratch_option,
 )
+from oned.cli.server.options import config_option
 from oned.cli.settings import default_path
 from oned.cli.terminal import echo
 from oned.model.common import sealing

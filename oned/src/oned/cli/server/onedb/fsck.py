@@ -15,7 +15,6 @@ from oned.base.errors import StorageError
 from oned.base.printable import one_line
 from oned.cli.client import ApiError, Client, ClientError, UnreachableError
 from oned.cli.server.backup_check import ends_in_order
-from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb import live
 from oned.cli.server.onedb.group import (
@@ -25,6 +24,7 @@ from oned.cli.server.onedb.group import (
     onedb,
     scratch_option,
 )
+from oned.cli.server.options import config_option
 from oned.cli.terminal import echo
 from oned.cli.toolkit import outages
 from oned.cli.toolkit.session import Session

@@ -14,8 +14,8 @@ from oned.base.errors import OnedError, StorageError
 from oned.base.printable import one_line
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
-from oned.cli.server.main import config_option
 from oned.cli.server.onedb.group import force_option, onedb, scratch_option
+from oned.cli.server.options import config_option
 from oned.cli.settings import default_path, settings
 from oned.cli.terminal import echo
 from oned.config import Config, load_config

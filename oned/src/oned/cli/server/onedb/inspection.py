@@ -8,13 +8,13 @@ import click
 
 from oned.base.constants import OPENNEBULA_VERSION
 from oned.base.errors import StorageError
-from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb.group import (
     database_option,
     database_path,
     onedb,
 )
+from oned.cli.server.options import config_option
 from oned.cli.terminal import echo
 from oned.model.tables.entry import Value, decode, stamp_of
 from oned.storage import levels

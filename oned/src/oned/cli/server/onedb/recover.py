@@ -20,7 +20,6 @@ from oned.base.errors import DatabaseDamaged, OnedError, StorageError
 from oned.cli.confirmation import agrees
 from oned.cli.server import steps, units
 from oned.cli.server.backup_check import ends_in_order
-from oned.cli.server.main import config_option
 from oned.cli.server.onedb import sources
 from oned.cli.server.onedb.archive import describe
 from oned.cli.server.onedb.first_server import FirstServer, next_step
@@ -33,6 +32,7 @@ from oned.cli.server.onedb.group import (
     settings_if_any,
 )
 from oned.cli.server.onedb.sources import Candidate, Kind
+from oned.cli.server.options import config_option
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import Config, load_environment

@@ -17,7 +17,6 @@ from oned.base import private
 from oned.base.errors import StorageError
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
-from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb import recover, sources
 from oned.cli.server.onedb.archive import describe, target_options
@@ -32,6 +31,7 @@ from oned.cli.server.onedb.group import (
     settings_if_any,
 )
 from oned.cli.server.onedb.recover import Options, bring_back
+from oned.cli.server.options import config_option
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config import Config, Environment

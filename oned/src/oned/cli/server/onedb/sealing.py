@@ -9,7 +9,6 @@ import msgspec
 from oned.base.errors import StorageError
 from oned.cli.command import argument
 from oned.cli.server.backup_check import ends_in_order
-from oned.cli.server.main import config_option
 from oned.cli.server.onedb.group import (
     onedb,
     open_backup,
@@ -17,6 +16,7 @@ from oned.cli.server.onedb.group import (
     scratch_in,
     scratch_option,
 )
+from oned.cli.server.options import config_option
 from oned.cli.settings import default_path, settings
 from oned.cli.terminal import echo
 from oned.net import pki
