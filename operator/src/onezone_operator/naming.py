@@ -108,6 +108,9 @@ UUID_ANNOTATION: Final = f"{GROUP}/zone-uuid"
 BOOTSTRAPPED_ANNOTATION: Final = f"{GROUP}/bootstrapped"
 """On the CA's Secret: the zone's database exists, and must never be created again."""
 
+APPLIED_ANNOTATION: Final = f"{GROUP}/applied"
+"""On the leader's EndpointSlice: its writer's last log entry, which reveals reverted volumes."""
+
 TERM_ANNOTATION: Final = f"{GROUP}/term"
 """On the leader's EndpointSlice: the Raft term of its writer. An older term cannot overwrite it."""
 
