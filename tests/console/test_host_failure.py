@@ -91,7 +91,7 @@ def test_guests_survive_their_host(zone, lab, visit):  # noqa: F811
     admin.sees("Restarts")
     inspect(admin, "vm-protected")
     page.get_by_text("Power", exact=True).click()
-    expect(admin.button("Undeploy")).to_contain_text("forced off after 180 seconds")
+    expect(admin.button("Undeploy")).to_contain_text("After 180 seconds, the action fails")
     inspect(admin, "power-menu")
     admin.button("Terminate").click()
     admin.sees("its copy of tiny", "dialog")

@@ -137,5 +137,5 @@ def test_a_familiar_verb_suggests_the_command(run, case):
 
 
 @pytest.mark.parametrize("command", ["poweroff", "terminate", "undeploy", "migrate"])
-def test_the_help_says_that_a_guest_is_forced_off(run, command):
-    assert "forced off" in run(programs.load("onevm"), command, "--help").out
+def test_the_help_says_what_happens_to_a_slow_guest(run, command):
+    assert "SHUTDOWN_TIMEOUT" in run(programs.load("onevm"), command, "--help").out

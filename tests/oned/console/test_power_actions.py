@@ -28,7 +28,7 @@ def test_just_the_actions_with_a_shutdown_step_mention_the_timeout():
 async def test_the_dialogs_name_the_zones_timeout(admin, vm):
     for action in ("poweroff", "undeploy", "terminate"):
         warning = (await describe(admin, f"vm-{action}", vm))["warning"]
-        assert "forced off after 45 seconds" in warning
+        assert "After 45 seconds, " in warning
         assert warning in (await describe(admin, "vm-schedule", vm, ACTION=action))["warning"]
 
 

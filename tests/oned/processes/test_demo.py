@@ -79,7 +79,8 @@ def test_vms_outlive_the_leader_and_a_second_run_only_repairs(zone):
     assert ids("cluster.info", 0, path="DATASTORES/ID") == ["0", "1", "2"]
     assert ids("cluster.info", 100, path="HOSTS/ID") == ["0", "1", "2"]
     client.call("one.host.allocate", "idle", "dummy", "dummy", 0)
-    client.call("one.vm.recover", 0, 5)
+    client.call("one.vm.recover", 0, 3)
+    settle(lambda: ids("vm.info", 0, path="STATE") == ["6"])
     assert "running VMs: 4" in paste("oned demo")
     assert ids("vm.info", 4, path="//HISTORY/CID") == ["100"]
 

@@ -8,25 +8,27 @@ class PowerAction(NamedTuple):
 
     Attributes:
         effect: says what the VM keeps and loses.
-        shuts_down: the guest is asked to shut down, and is forced off after SHUTDOWN_TIMEOUT.
+        if_slow: what happens to a guest that has not shut down after SHUTDOWN_TIMEOUT, if the
+            action asks it to.
     """
 
     effect: str
-    shuts_down: bool = False
+    if_slow: str = ""
 
     def describe(self, timeout: str) -> str:
         """Return the full description. ``timeout`` is SHUTDOWN_TIMEOUT in words."""
-        shutdown = f"A running guest is asked to shut down, and forced off after {timeout}."
-        return f"{self.effect} {shutdown}" if self.shuts_down else self.effect
+        shutdown = f"A running guest is asked to shut down. After {timeout}, {self.if_slow}."
+        return f"{self.effect} {shutdown}" if self.if_slow else self.effect
 
 
 _STAYS = "Keeps disks, addresses and host."
 _LEAVES = "Keeps disks and addresses, and frees the host."
 _DELETES = "Deletes the VM and its disks for good, except for persistent images."
+_FAILS = "the action fails and the guest keeps running"
 _CUTS_POWER = "Cuts the power at once, so unsaved data is lost."
 
 POWER_ACTIONS = {
-    "poweroff": PowerAction(_STAYS, shuts_down=True),
+    "poweroff": PowerAction(_STAYS, _FAILS),
     "poweroff-hard": PowerAction(f"{_STAYS} {_CUTS_POWER}"),
     "reboot": PowerAction(f"{_STAYS} The guest is asked to restart, and is never forced."),
     "reboot-hard": PowerAction(f"{_STAYS} Restarts at once, so unsaved data is lost."),
@@ -34,9 +36,9 @@ POWER_ACTIONS = {
     "stop": PowerAction(
         "Keeps memory, disks and addresses, and frees the host. The guest is paused."
     ),
-    "undeploy": PowerAction(_LEAVES, shuts_down=True),
+    "undeploy": PowerAction(_LEAVES, _FAILS),
     "undeploy-hard": PowerAction(f"{_LEAVES} {_CUTS_POWER}"),
-    "terminate": PowerAction(_DELETES, shuts_down=True),
+    "terminate": PowerAction(_DELETES, f"it is forced off, but with a persistent disk {_FAILS}"),
     "terminate-hard": PowerAction(f"{_DELETES} {_CUTS_POWER}"),
 }
 

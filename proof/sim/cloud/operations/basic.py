@@ -76,7 +76,7 @@ CASES = {
     "recover-success": _local("create", "poweroff recover-success"),
     "recover-delete": _case("", "create recover-delete"),
     "recover-recreate": _case("create", "recover-recreate"),
-    "recover-delete-db": _local("create", "recover-delete-db"),
+    "recover-delete-db": _local("create poweroff-hard 2s", "recover-delete-db"),
     "capacity-freed": Case(
         "fill-host fill-host fill-host 2s", "terminate-hard @delete", storages=(LOCAL,)
     ),

@@ -115,6 +115,18 @@ def test_a_guest_that_cannot_shut_down_is_destroyed_with_a_warning(bench, state,
     assert bench.host.domains == {}
 
 
+@pytest.mark.parametrize("state", [None, IO_ERROR, CRASHED])
+def test_a_patient_shutdown_destroys_only_a_crashed_guest(bench, state):
+    bench.host.health.free_mb = 0
+    bench.host.health.shutdown_seconds = 1000
+    if state:
+        bench.host.halt(bench.vm.name, state)
+    result = bench.order(bench.vm.order("shutdown", 60, is_patient=True), 61).result()
+    survives = state != CRASHED
+    assert result["running"] == bool(bench.host.domains) == survives
+    assert ("--hard" in result.get("message", "")) == survives
+
+
 @pytest.mark.parametrize("state", [ASLEEP, IO_ERROR])
 @pytest.mark.parametrize("action", ["shutdown", "reboot", "reset"])
 def test_a_guest_that_can_run_is_woken_first(bench, state, action):

@@ -27,6 +27,7 @@ from tests.oned.resources.support.hotplug_zone import (
     NIC,
     RECREATE,
 )
+from tests.oned.resources.support.recoveries import recover
 
 S3 = "RESTIC_BACKEND=S3 RESTIC_S3_BUCKET=b RESTIC_S3_ACCESS_KEY_ID=k RESTIC_S3_SECRET_ACCESS_KEY=s"
 FIRST = 3
@@ -253,7 +254,10 @@ def test_a_backup_that_is_ended_leaves_nothing(zone, stored, answered, call):
     zone.admin("vm.backup", 0, VAULT, False)
     if answered:
         zone.answer()
-    zone.admin(*call)
+    if call[0] == "vm.recover":
+        recover(zone, call[2])
+    else:
+        zone.admin(*call)
     assert not zone.state().is_backup
     zone.finish(), zone.visit()
     assert (zone.chains(), zone.charged()) == ([[0]] * stored, (stored, stored * STORED_MB))

@@ -151,8 +151,8 @@ def _nics(work: Boot) -> list[Nic]:
 async def shutdown(attempt: Attempt, work: Control) -> Result:
     """Press the power button until the guest is off, then clean up its network.
 
-    A guest that has crashed, or still runs at the order's timeout, is destroyed, and the result has
-    a warning.
+    A guest that has crashed is destroyed, and the result has a warning. So is one that still runs
+    at the order's timeout, unless the order has ``is_patient``: then ``Failed`` is raised.
     """
     system = attempt.system
     machine = work["machine"]
@@ -164,13 +164,13 @@ async def shutdown(attempt: Attempt, work: Control) -> Result:
     next_press = clock()
     while not await watch.may_have_changed() or await is_running(system, machine):
         if attempt.is_overdue or system.now() >= attempt.noted("deadline"):
-            return await _force_off(attempt, work)
+            return await _give_up(attempt, work)
         # A guest that is still booting misses the button, and a paused or hung one refuses it.
         if clock() >= next_press:
             await attempt.check()
             with suppress(Unavailable):
                 if not await _press_power_button(attempt, machine):
-                    return await _force_off(attempt, work)
+                    return await _give_up(attempt, work)
             next_press = clock() + _POWER_BUTTON_SECONDS
         await attempt.pause(POLL_SECONDS)
     await network.clean(attempt, machine.get("nics", ()))
@@ -193,13 +193,23 @@ async def _press_power_button(attempt: Attempt, machine: Machine) -> bool:
     return True
 
 
-async def _force_off(attempt: Attempt, work: Control) -> Result:
-    """Destroy a guest that did not shut down, and return a result with the reason as a warning."""
+async def _give_up(attempt: Attempt, work: Control) -> Result:
+    """Destroy a guest that did not shut down, and return a result with the reason as a warning.
+
+    If the order has ``is_patient``, raise ``Failed`` instead, unless the guest has crashed and so
+    can write nothing more.
+    """
     machine = work["machine"]
     reason = f"did not shut down within {attempt.order['timeout_seconds']} seconds"
+    state = None
     with suppress(Unavailable):
         if state := await halts.state_of(attempt, machine):
             reason = f"was {state} and could not shut down"
+    if work.get("is_patient") and state != CRASHED and not attempt.noted("forced"):
+        raise Failed(
+            f"The guest {reason}, and its power was left on. Try again, or cut the power with"
+            " --hard (--poff-hard for a migration), which loses unwritten data"
+        )
     await attempt.say(f"{machine['domain']} {reason}: destroying it")
     await attempt.note("forced", reason)
     await destroy(attempt, work)

@@ -236,6 +236,7 @@ class Boot(_BootOptions):
 
 class _ControlOptions(TypedDict, total=False):
     wake: bool
+    is_patient: bool
 
 
 class Control(_ControlOptions):
@@ -248,7 +249,8 @@ class Control(_ControlOptions):
     inspect   nothing: like every order it cancels the VM's earlier ones, and says whether it runs
     cleanup   destroy the domain and delete the directory; only in stored orders
 
-    With ``wake``, an inspection also resumes a paused or sleeping domain.
+    With ``wake``, an inspection also resumes a paused or sleeping domain. With ``is_patient``, a
+    shutdown fails when its time is over, and leaves the guest running.
     """
 
     action: Literal["shutdown", "destroy", "reboot", "reset", "inspect", "cleanup"]

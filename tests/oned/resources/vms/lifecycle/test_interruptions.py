@@ -20,6 +20,7 @@ from tests.oned.resources.support.life_cycle import (
     drain,
     undone,
 )
+from tests.oned.resources.support.recoveries import recover
 
 parse = TemplateArgument.parse
 
@@ -125,7 +126,7 @@ def test_recover_ends_an_operation_in_any_step_and_leaks_nothing(cloud, before, 
     for _ in situations(cloud, seen := set()):
         for verb in (FAILURE, SUCCESS, RETRY, DELETE, RECREATE, DELETE_DB):
             with undone(cloud.known):
-                cloud.admin("vm.recover", 0, verb)
+                recover(cloud.known, verb)
                 drain(cloud)
                 assert_at_rest(cloud)
     assert len(seen) > 1

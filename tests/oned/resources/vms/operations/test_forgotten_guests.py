@@ -11,7 +11,7 @@ from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.life_cycle import REPORT, SMALL, SPACE, Cloud
 
 DISK = "DISK=[IMAGE_ID=0]"
-DELETE_DB, OFFLINE = 5, 2
+DELETE_DB, ENABLED, OFFLINE = 5, 0, 2
 
 
 class Forgotten(Cloud):
@@ -29,7 +29,10 @@ class Forgotten(Cloud):
         if is_off:
             self.act("poweroff-hard")
             self.answer(self.order().order["work"]["action"], running=False)
+        self.admin("host.status", self.host_id, OFFLINE)
         self.admin("vm.recover", 0, DELETE_DB)
+        self.admin("host.status", self.host_id, ENABLED)
+        known.decide(reports.record, self.host_id, REPORT)
 
     def report(self, *domains, seconds_later=1):
         time = new_call(self.known, ONEADMIN).now + seconds_later

@@ -19,6 +19,7 @@ from tests.oned.resources.support.hotplug_zone import (
     SUCCESS,
     Zone,
 )
+from tests.oned.resources.support.recoveries import recover
 
 BOB = 3
 
@@ -108,7 +109,7 @@ def test_nothing_leaks_with_chown_and_recover_meanwhile(empty, call, steps, reco
     with pytest.raises(Failure, match="HOTPLUG"):
         zone.act("terminate")
     zone.admin("vm.chown", 0, BOB, -1)
-    zone.admin("vm.recover", 0, recovery)
+    recover(zone, recovery)
     zone.finish()
     assert not zone.shown(".//ATTACH")
     zone.act("terminate")

@@ -21,6 +21,7 @@ from tests.oned.resources.support.hotplug_zone import (
     Zone,
 )
 from tests.oned.resources.support.life_cycle import undone
+from tests.oned.resources.support.recoveries import recover
 
 SYSTEM, PERSISTENT, CDROM, VOLATILE = range(4)
 DATA_IMAGE, NEW_IMAGE = 2, 3
@@ -193,7 +194,7 @@ def test_recover_leaks_nothing(zone, method):
     while zone.order():
         for verb in (FAILURE, SUCCESS, RETRY, DELETE, RECREATE, DELETE_DB):
             with undone(zone):
-                zone.admin("vm.recover", 0, verb)
+                recover(zone, verb)
                 zone.finish()
                 assert not zone.shown("TEMPLATE/SNAPSHOT/ACTIVE")
                 if zone.state() is not State.DONE:

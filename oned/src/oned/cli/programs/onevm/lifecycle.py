@@ -17,7 +17,7 @@ _RECOVERIES = (
     Flag("", "--retry", "Repeat the operation that failed", 2),
     Flag("", "--delete", "Delete the VM and its disks", 3),
     Flag("", "--recreate", "Delete its disks and deploy it again", 4),
-    Flag("", "--delete-db", "Delete the VM from the database only", 5),
+    Flag("", "--delete-db", "Delete the VM from the database only, if its host is gone", 5),
 )
 _COPYING = (
     "\n\nAll disks are copied as of one instant, with the UEFI variables. On some storage,"

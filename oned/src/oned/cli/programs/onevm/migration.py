@@ -15,7 +15,7 @@ COMMANDS = (
         "Move VMs to another host or system datastore.\n\n"
         "The datastore may be local or shared, and the host may be the VM's own.\n"
         "Without an option, a running guest is suspended while it moves.\n"
-        "With --poff, it is forced off if it has not shut down after SHUTDOWN_TIMEOUT.",
+        "With --poff, the move fails if it has not shut down after SHUTDOWN_TIMEOUT.",
         "migrating",
         parameters=(
             Argument("hostid", of="host"),

@@ -1,6 +1,9 @@
 """``recover --delete`` and ``--delete-db``, which interrupt any operation."""
 
+from oned.model import activation
+from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
+from oned.resources.hosts.model import DISABLED, MONITORED, Host
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Role, Run
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps import power, teardown
@@ -9,6 +12,8 @@ from oned.resources.vms.storage import disks, forgotten_guests, volumes
 from oned.resources.vms.storage.stored_files import STORED
 
 _HISTORY_ACTION = 13
+_WITHOUT_GUEST = (State.POWEROFF, State.SUSPENDED, State.UNKNOWN, State.EPILOG, State.DONE, *STORED)
+"""The states, besides the failures, in which no guest runs unless a host reports it."""
 
 
 class Delete(Teardown):
@@ -70,8 +75,20 @@ class Forget(Operation):
         """Return True if the VM has not ended, or still waits for a former host to clean up."""
         return run.state.exists or run.has(Role.RETIRED)
 
-    def begin(self, _run: Run) -> Next:
-        """Commit immediately, without contacting a host."""
+    def begin(self, run: Run) -> Next:
+        """Commit immediately, without contacting a host.
+
+        Raises ``Failure`` if a reachable host may run the guest, which would keep the addresses
+        that are released here. That does not apply where ``--delete`` is impossible: to a read-only
+        VM, and in a zone that is not active.
+        """
+        is_active = activation.phase(run.call.reader) is activation.Phase.ACTIVE
+        if is_active and not run.vm.read_only and (host := _host_with_guest(run)):
+            raise action_error(
+                f"Host {host.oid} is reachable, and may still run the guest. Use 'onevm recover"
+                f" --delete {run.vm.oid}'. If the host is gone, first run 'onehost offline"
+                f" {host.oid}'"
+            )
         return COMMIT
 
     def commit(self, run: Run) -> State:
@@ -83,6 +100,23 @@ class Forget(Operation):
         for retired in run.placements:
             run.end(retired)
         return State.DONE
+
+
+def _host_with_guest(run: Run) -> Host | None:
+    """Return a reachable host that reports the VM's guest or should have it, if there is one."""
+    is_expected = not (run.began_in.is_failure or run.began_in in _WITHOUT_GUEST)
+    for placement in run.placements:
+        host = None if placement.is_stored else Host.load(run.call.reader, placement.host_id)
+        if host is None or host.state not in (MONITORED, DISABLED):
+            continue
+        if host.state == DISABLED and host.template.get("ERROR"):
+            continue
+        _, report = run.call.reader.observed.hosts.get(host.oid, (0, None))
+        domains = (report and report["domains"]) or {}
+        is_reported = f"one-{run.vm.oid}" in domains or run.vm.deploy_id in domains.values()
+        if is_reported or (is_expected and placement.role != Role.RETIRED):
+            return host
+    return None
 
 
 def _note_guests(run: Run) -> None:

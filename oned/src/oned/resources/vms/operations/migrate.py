@@ -105,7 +105,7 @@ class Migrate(Move):
     @step(State.SAVE_MIGRATE, seconds=lambda call: call.config.shutdown_timeout_seconds)
     def stop(self, run: Run) -> Work:
         """With --poff or --poff-hard, the source powers the guest off instead of saving it."""
-        return run.control("shutdown" if self.mode == POWEROFF else "destroy")
+        return power.shutdown(run) if self.mode == POWEROFF else run.control("destroy")
 
     @stop.result
     def stopped(self, run: Run, result: Result) -> Next:

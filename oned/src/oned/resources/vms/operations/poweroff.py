@@ -36,7 +36,7 @@ class PowerOff(Operation):
     @step(State.SHUTDOWN_POWEROFF, seconds=lambda call: call.config.shutdown_timeout_seconds)
     def shutdown(self, run: Run) -> Work:
         """Ask the guest to shut down."""
-        return run.control("shutdown")
+        return power.shutdown(run)
 
     @step(State.SHUTDOWN_POWEROFF)
     def destroy(self, run: Run) -> Work:

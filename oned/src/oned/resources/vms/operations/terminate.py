@@ -20,7 +20,7 @@ from oned.resources.vms.lifecycle import (
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.snapshots import records
 from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
-from oned.resources.vms.storage import volumes
+from oned.resources.vms.storage import disks, volumes
 from oned.resources.vms.storage.stored_files import STORED
 
 _HISTORY_ACTIONS = {False: 27, True: 28}
@@ -71,8 +71,13 @@ class Terminate(Teardown):
 
     @step(State.SHUTDOWN, seconds=lambda call: call.config.shutdown_timeout_seconds)
     def shutdown(self, run: Run) -> Work:
-        """Ask a running guest to shut down."""
-        return run.control("shutdown")
+        """Ask a running guest to shut down. A slow one is forced off if no disk outlives it."""
+        keeps_data = any(
+            (disk.get("PERSISTENT") == "YES" or volumes.is_in_place(disk))
+            and not disks.is_read_only(disk)
+            for disk in run.vm.spec.vectors("DISK")
+        )
+        return power.shutdown(run) if keeps_data else run.control("shutdown")
 
     @step(State.SHUTDOWN)
     def destroy(self, run: Run) -> Work:

@@ -277,7 +277,7 @@ class Undeploy(_Leave):
     @step(State.SHUTDOWN_UNDEPLOY, seconds=lambda call: call.config.shutdown_timeout_seconds)
     def shutdown(self, run: Run) -> Work:
         """Before `store`: ask a running guest to shut down, or with `--hard` cut its power."""
-        return run.control("destroy" if self.hard else "shutdown")
+        return run.control("destroy") if self.hard else power.shutdown(run)
 
     @shutdown.result
     def stopped(self, run: Run, result: Result) -> Next:

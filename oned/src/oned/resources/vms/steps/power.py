@@ -1,11 +1,12 @@
-"""Interprets a host's result of booting or stopping a guest.
+"""Orders a guest's shutdown, and interprets a host's result of booting or stopping a guest.
 
 Whether the domain runs counts more than whether the host reports success.
 """
 
 import re
 
-from oned.agent.protocol import Result
+from oned.agent.protocol import Result, Work
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import Role, Run
 from oned.resources.vms.machine import booted
@@ -46,6 +47,12 @@ def avoid_busy_port(run: Run, role: Role) -> bool:
     run.log("W", run.problem)
     run.problem = ""
     return True
+
+
+def shutdown(run: Run) -> Work:
+    """Return the work that asks a guest to shut down, and fails if it does not do so in time."""
+    work = run.control("shutdown")
+    return {**work, "is_patient": True} if run.call.has(Level.SAFE_DEFAULTS) else work
 
 
 def has_stopped(run: Run, result: Result) -> bool:
