@@ -269,7 +269,7 @@ class Steps:
         self._powered(vm, "POWEROFF")
         if disk in self._disks[vm.oid]:
             self._call("vm.disksnapshotcreate", vm.oid, disk, "")
-        if self._call("vm.schedupdate", vm.oid, oid, "SCHED_ACTION = [ TIME = 1 ]") is not None:
+        if self._call("vm.schedupdate", vm.oid, oid, "SCHED_ACTION = [ TIME = +0 ]") is not None:
             self._call("vm.scheddelete", vm.oid, oid)
         is_same = self._disks[vm.oid].get(disk) == moment.disks[disk]
         return self._places(vm.oid, disk, part) if is_same else []

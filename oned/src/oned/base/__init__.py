@@ -3,6 +3,7 @@
 - ``errors`` has the exception tree, and ``constants`` the numbers that the protocol fixes
 - ``background`` supervises every background task
 - ``clock_and_rng`` has the clocks and random numbers, and ``clock_offsets`` how clocks differ
+- ``time_zones`` converts between Unix time and the local time of a named zone
 - ``textfiles`` decodes the files that people write, and ``printable`` escapes text for terminals
 - ``private`` keeps files private to the server's user
 - ``advice`` chooses the wording that fits a pod, a package or a local zone

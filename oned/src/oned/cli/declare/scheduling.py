@@ -1,17 +1,17 @@
 """The options that schedule a command instead of running it now."""
 
 import re
-import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from datetime import datetime
+from datetime import date, datetime, timedelta
 from functools import partial
 
 from oned.cli.declare.parameters import Composed, Given, Option, Scalar, template_text
+lazy from oned.base import time_zones
 
 REPEATS = (
-    Option("", "--weekly", "days", "Repeat on these days in UTC, such as 1,5; 0 is Sunday"),
+    Option("", "--weekly", "days", "Repeat on these days of the week, such as 1,5; 0 is Sunday"),
     Option("", "--monthly", "days", "Repeat on these days of the month, 1 to 31"),
     Option("", "--yearly", "days", "Repeat on these days of the year, 0 to 365"),
     Option("", "--hourly", "hours", "Repeat at this interval, 1 to 168"),
@@ -23,37 +23,47 @@ END_AT_DATE = "2"
 _COUNT = re.compile("[0-9]{1,7}")
 
 
-def _date(word: str) -> str:
-    """Convert a date, or a time of today, to seconds since 1970, or raise ``ValueError``.
+def _time_of_day(word: str) -> str:
+    """Return a time without date and zone as HH:MM or HH:MM:SS, and "" for any other word."""
+    match = re.fullmatch("([01]?[0-9]|2[0-3])((:[0-5][0-9]){1,2})", word.strip())
+    return f"{match[1]:0>2}{match[2]}" if match else ""
 
-    The time is local unless it names a time zone.
+
+def _date(word: str) -> str:
+    """Convert a date or a time to seconds since 1970, or raise ``ValueError``.
+
+    The time is local unless it names a time zone. Without a date, it is the next one.
     """
     text = word.strip().replace("/", "-")
-    today = time.strftime("%Y-%m-%d")
     if re.fullmatch("[0-9]{9,10}", text):
         return text
     text = re.sub(r"(^| )(?=[0-9]:)", r"\g<1>0", text)
-    if re.match("[0-9]{2}:", text):
-        text = f"{today} {text}"
+    now = time.time()
+    today = date.fromtimestamp(now)  # noqa: DTZ012
+    readings = [text]
+    if re.match("[0-9]{2}:", text):  # In a zone that the time names, it may be another day.
+        readings = [f"{today + timedelta(days)} {text}" for days in range(-2, 3)]
     elif re.match("[0-9]{2}-[0-9]{2}( |$)", text):
-        text = today[:5] + text
-    with suppress(ValueError, OverflowError):
-        return str(int(datetime.fromisoformat(text).timestamp()))
-    raise ValueError('expected a time such as "2030-09-23 14:15", "09/23 14:15" or 14:15')
+        readings = [f"{today.year}-{text}"]
+    times = []
+    for reading in readings:
+        with suppress(ValueError, OverflowError):
+            times.append(int(datetime.fromisoformat(reading).timestamp()))
+    if not times:
+        raise ValueError('expected a time such as "2030-09-23 14:15", "09/23 14:15" or 14:15')
+    return str(next((each for each in times if each > now), times[-1]))
 
 
-def _start(word: str) -> str:
-    """Convert the value of ``--schedule`` to seconds since 1970, and warn if it is in the past.
+def _start(word: str) -> tuple[str, str]:
+    """Convert the value of ``--schedule`` to TIME, and to TIME_OF_DAY or "".
 
-    A relative time, ``+seconds``, is returned unchanged.
+    A relative time, ``+seconds``, is left to the server, whose clock counts.
     """
     if word.lower() == "now":
-        return str(int(time.time()))
+        return "+0", ""
     if re.fullmatch(r"\+[0-9]{1,10}", word):
-        return word
-    if int(start := _date(word)) < time.time():
-        sys.stderr.write("Warning: The time of --schedule has passed, so the first run is now.\n")
-    return start
+        return word, ""
+    return _date(word), _time_of_day(word)
 
 
 def _end(word: str) -> tuple[str, str]:
@@ -66,7 +76,7 @@ OPTIONS = (
         "",
         "--schedule",
         "time",
-        "Do it later: at a date and time, +seconds after the VM's creation, or now",
+        "Do it later: at a local date and time, the next HH:MM, +seconds from now, or now",
         convert=_start,
     ),
     *REPEATS,
@@ -91,7 +101,8 @@ def _compose(action: str, arguments: str, given: Given) -> str:
     """
     if "--schedule" not in given:
         raise ValueError(f"{next(iter(given))} needs --schedule, the time of the first run.")
-    items = {"ACTION": action, "ARGS": arguments, "TIME": given["--schedule"]}
+    start, time_of_day = given["--schedule"]
+    items = {"ACTION": action, "ARGS": arguments, "TIME": start}
     repeats = [
         (str(index), given[option.name])
         for index, option in enumerate(REPEATS)
@@ -102,4 +113,7 @@ def _compose(action: str, arguments: str, given: Given) -> str:
     if repeats:
         items["REPEAT"], items["DAYS"] = repeats[0]
         items["END_TYPE"], items["END_VALUE"] = given.get("--end", ("0", "-1"))
+        items["TIME_ZONE"] = time_zones.of_this_process()
+        if time_of_day:
+            items["TIME_OF_DAY"] = time_of_day
     return template_text(("SCHED_ACTION", items))

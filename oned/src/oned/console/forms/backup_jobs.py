@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from oned.base import time_zones
 from oned.console import backup_facts
 from oned.console.backup_facts import VmFacts
 from oned.console.backup_obstacles import Obstacles
@@ -25,7 +26,6 @@ from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES, End, Re
 from oned.template import Vector, types
 from oned.transactions.fair_scheduling import pause
 
-_DAY = 86400
 _CLOCK = re.compile("([01][0-9]|2[0-3]):([0-5][0-9])")
 _NEW = "new"
 _TIME = Field(
@@ -39,16 +39,17 @@ _TIME = Field(
 
 
 def _daily_schedule(form: Form) -> dict[str, str]:
-    """Return the SCHED_ACTION items for a daily run at the form's TIME, which is in UTC.
+    """Return the SCHED_ACTION items for a daily run at the form's TIME, in the user's time zone.
 
     The first run is in the future. Raises ``Refused`` if the answer is not a time of day.
     """
-    if not (match := _CLOCK.fullmatch(form.values["TIME"])):
+    if not _CLOCK.fullmatch(time_of_day := form.values["TIME"]):
         raise Refused("TIME", "Enter a time of day, such as 02:00")
-    now = form.viewer.services.now()
-    wait = (int(match[1]) * 3600 + int(match[2]) * 60 - now) % _DAY or _DAY
+    first = time_zones.next_local(form.time_zone, time_of_day, form.viewer.services.now() + 1)
     return {
-        "TIME": str(now + wait),
+        "TIME": str(time_zones.to_instant(form.time_zone, first)),
+        "TIME_OF_DAY": time_of_day,
+        "TIME_ZONE": form.time_zone,
         "REPEAT": f"{Repeat.WEEKLY:d}",
         "DAYS": "0,1,2,3,4,5,6",
         "END_TYPE": f"{End.NEVER:d}",
@@ -56,8 +57,8 @@ def _daily_schedule(form: Form) -> dict[str, str]:
 
 
 def _time_note(form: Form) -> str:
-    """Return the sentence that gives the form's TIME in UTC."""
-    return f"It runs at {form.values['TIME']} UTC, and ignores daylight saving time."
+    """Return the sentence that gives the form's TIME and the zone that it follows."""
+    return f"It runs at {form.values['TIME']} {form.time_zone}, all year round."
 
 
 class _ChoosesVms(Form):
@@ -264,14 +265,15 @@ class SetTime(Form):
         call = self.viewer.call()
         call.load_authorized(BackupJob, self.id, Right.MANAGE)
         if action := JOB_SCHEDULES.get(call.reader, self.id, self.item):
-            hour, minute = divmod(action.time % _DAY // 60, 60)
+            local = time_zones.to_local(self.time_zone, action.time)
+            hour, minute = divmod(local % time_zones.DAY // 60, 60)
             hint = "This replaces the schedule with a daily one that never ends."
             yield replace(_TIME, default=f"{hour:02}:{minute:02}", hint=hint)
         else:
             yield _TIME
 
     async def forecast(self, _call: ApiCall) -> list[str]:
-        """Return the note that gives the time in UTC."""
+        """Return the note that gives the time and its zone."""
         return [_time_note(self)]
 
     def call(self) -> ApiCall:

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, ClassVar
 
+from oned.base import time_zones
 from oned.console.forms.fields import Field, Refused, explain
 from oned.console.viewer import Viewer
 from oned.model.calls.failures import Failure
@@ -147,6 +148,12 @@ class Form:
         By default, raise ``Refused``: a page previews most forms for one object at a time.
         """
         raise Refused("", "This form takes one object at a time")
+
+    @cached_property
+    def time_zone(self) -> str:
+        """The name of the time zone in which the user sees times; UTC if the page names none."""
+        name = self._seen.get("#zone", "")
+        return name if name in time_zones.names() else time_zones.DEFAULT
 
     @cached_property
     def asked(self) -> dict[str, Field]:

@@ -1,9 +1,10 @@
 """Console forms that take, configure and restore a VM's backups."""
 
 from collections.abc import Iterator, Mapping
-from datetime import UTC, datetime
+from datetime import datetime
 from functools import cached_property
 
+from oned.base import time_zones
 from oned.console import backup_facts
 from oned.console.backup_obstacles import Obstacles
 from oned.console.forms.base import ApiCall
@@ -76,9 +77,8 @@ class BackUp(VmForm):
             return ApiCall("one.vm.backup", self.id, datastore, reset)
         if self.vm.lifecycle_state not in backup.BackUp.KIND.begins_in:
             raise engine.wrong_state("backup", self.vm)
-        now = self.viewer.services.now()
         arguments = f"{datastore},{reset:d}"
-        action = {"ACTION": schedules.BACKUP, "ARGS": arguments, "TIME": str(now)}
+        action = {"ACTION": schedules.BACKUP, "ARGS": arguments, "TIME": "+0"}
         return ApiCall("one.vm.schedadd", self.id, as_vector(schedules.NAME, action))
 
 
@@ -166,10 +166,11 @@ class Restore(VmForm):
                 " template",
             )
         if len(chain := self._image.increments) > 1:
+            zone = time_zones.load(self.time_zone)
             options = [
                 Option(
                     str(increment.id),
-                    f"{datetime.fromtimestamp(increment.date, UTC):%F %T} UTC",
+                    f"{datetime.fromtimestamp(increment.date, zone):%F %T %Z}",
                     f"#{increment.id}",
                 )
                 for increment in reversed(chain)

@@ -1,8 +1,9 @@
 """Console forms that add and delete a VM's scheduled actions."""
 
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from datetime import datetime
 
+from oned.base import time_zones
 from oned.console.forms.base import FORMS, ApiCall
 from oned.console.forms.fields import Field, Option, declared
 from oned.console.forms.vm_base import VmForm, as_vector, backup_datastore
@@ -52,18 +53,13 @@ class Schedule(VmForm):
         later = str(now - now % _HOUR + 2 * _HOUR)
         yield Field("TIME", "Time", types.Integer(), later, is_required=True, control="time")
         repeats = [Option(*repeat) for repeat in _REPEATS.items()]
-        hint = "Repeats follow UTC, and ignore daylight saving time."
+        hint = f"Repeats keep their days and hours in {self.time_zone}."
         yield Field("REPEAT", "Repeat", types.Choice(*_REPEATS), hint=hint, options=repeats)
 
     def warning(self) -> str:
         """Return the chosen action's own warning, adapted to scheduling; "" if it has none."""
         warning = action_warning(self.viewer, self.values["ACTION"] or _FIRST)
         return warning and f"At that time, nobody is asked again. {warning}"
-
-    def notes(self) -> list[str]:
-        """Return a note if the chosen time has passed, so that the action runs immediately."""
-        has_passed = 0 <= self.number("TIME") <= self.viewer.services.now()
-        return ["This time has passed, so the action runs at once."] if has_passed else []
 
     def call(self) -> ApiCall:
         """Build the call that adds the scheduled action to the VM."""
@@ -73,17 +69,22 @@ class Schedule(VmForm):
         return ApiCall("one.vm.schedadd", self.id, as_vector(NAME, action))
 
     def _series(self) -> dict[str, str]:
-        """Return the REPEAT, DAYS and END_TYPE items for the chosen repetition; {} for "Once"."""
+        """Return the SCHED_ACTION items for the chosen repetition; {} for "Once"."""
         if not self.values["REPEAT"]:
             return {}
-        first = datetime.fromtimestamp(self.number("TIME"), UTC)
+        first = datetime.fromtimestamp(self.number("TIME"), time_zones.load(self.time_zone))
         period, days = {
             "hour": (Repeat.HOURLY, "1"),
             "day": (Repeat.WEEKLY, "0,1,2,3,4,5,6"),
             "week": (Repeat.WEEKLY, str(first.isoweekday() % 7)),
             "month": (Repeat.MONTHLY, str(first.day)),
         }[self.values["REPEAT"]]
-        return {"REPEAT": f"{period:d}", "DAYS": days, "END_TYPE": f"{End.NEVER:d}"}
+        return {
+            "REPEAT": f"{period:d}",
+            "DAYS": days,
+            "END_TYPE": f"{End.NEVER:d}",
+            "TIME_ZONE": self.time_zone,
+        }
 
 
 class Unschedule(VmForm):

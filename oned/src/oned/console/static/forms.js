@@ -3,6 +3,7 @@
 import { notice } from "./actions.js";
 import { live, request } from "./connection.js";
 import { drawConflict, drawField, valuesOf } from "./controls.js";
+import { timeZone } from "./daytime.js";
 import { h, patch } from "./dom.js";
 import { MB, bytes, count } from "./format.js";
 import { CHECKING, SLOW_MS, isUnreachable, requestPreview, withWaitingDialog } from "./previews.js";
@@ -27,7 +28,8 @@ const RESULT_CHANGED = { field: RESULT, text: "The result changed while the form
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const filled = ({ form, id, ids, item, values = {}, seen }) => ({
-  form, id, ids, item, seen,
+  form, id, ids, item,
+  seen: { ...seen, "#zone": timeZone() },
   values: Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)])),
 });
 

@@ -1,6 +1,5 @@
 // What the lists and pages of VMs show of backup jobs.
 
-import { toUtc } from "./daytime.js";
 import { h } from "./dom.js";
 import { moment, plural } from "./format.js";
 import { formButton } from "./forms.js";
@@ -10,9 +9,6 @@ import { badge, link, muted, named } from "./widgets.js";
  * @typedef {{id: number, job: number, visible_job?: {name: string, next_run: number | null} | null, next_own?: number | null, obstacle?: string}} Plan
  */
 
-/** The proposed answer for a new schedule: at night where the user is. */
-export const atNight = () => ({ TIME: toUtc("02:00") });
-
 /** @param {{id: number}} job */
 export function openJob({ id }) {
   location.hash = `#/backupjobs/${id}`;
@@ -20,7 +16,7 @@ export function openJob({ id }) {
 
 /** The button that puts VMs into a new or existing job. @param {number[]} ids */
 export const nightlyButton = (ids, { style = "small", subject = plural(ids.length, "VM") } = {}) =>
-  formButton("Back up nightly", { form: "backupjob-add-vms", values: { BACKUP_VMS: ids.join(","), ...atNight() } }, { style, subject, done: openJob });
+  formButton("Back up nightly", { form: "backupjob-add-vms", values: { BACKUP_VMS: ids.join(",") } }, { style, subject, done: openJob });
 
 /** Says why a planned backup would not be taken. @param {string} obstacle */
 export const blocked = (obstacle) => [badge("bad", "Blocked"), h("small.note.whole", obstacle)];

@@ -158,12 +158,12 @@ class JobView(View):
         lacks_cause = any(row["status"] == "failed" and not row["cause"] for row in rows)
         summary = _job_row(call, job) | _job_details(call, obstacles, job)
         names.add([summary], datastore="datastore")
-        fields = ("id", "time", "period", "days", "end_type", "end_value")
+        fields = ("id", "time", "period", "time_zone", "end_type", "end_value")
         return summary | {
             "members": {"rows": rows, "total": len(ids)},
             "schedules": [
                 {field: getattr(action, field) for field in fields}
-                | {"message": messages.plain(action.message)}
+                | {"days": action.listed_days, "message": messages.plain(action.message)}
                 for action in backup_facts.pending_schedules(call, job)
             ],
             "error": messages.plain(job.template.get("ERROR")) if lacks_cause else "",

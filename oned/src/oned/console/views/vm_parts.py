@@ -30,7 +30,7 @@ from oned.template import types
 from oned.transactions.fair_scheduling import pause
 
 _IP_SETTINGS = ("MASK", "GATEWAY", "DNS")
-_SHOWN_OF_ACTIONS = ("id", "action", "args", "time", "period", "days", "end_type", "end_value")
+_SHOWN_OF_ACTIONS = ("id", "action", "args", "time", "period", "time_zone", "end_type", "end_value")
 
 
 def disks(vm: Vm) -> Iterator[Json]:
@@ -152,7 +152,7 @@ def scheduled_actions(viewer: Viewer, vm: Vm) -> list[Json]:
     names = Names(viewer)
     return [
         {name: getattr(schedule, name) for name in (*_SHOWN_OF_ACTIONS, "done", "is_pending")}
-        | {"message": messages.plain(schedule.message)}
+        | {"days": schedule.listed_days, "message": messages.plain(schedule.message)}
         | {
             "datastore_name": schedule.action == "backup"
             and names.of("datastore", _first(schedule.args))

@@ -1,14 +1,17 @@
 """Imports scheduled actions. None runs before the zone is activated."""
 
 from collections import defaultdict
+from contextlib import suppress
 
+from oned.base import time_zones
 from oned.importing import bodies
+from oned.importing.findings import Severity
 from oned.importing.workspace import Workspace
 from oned.model.common import checks
 from oned.resources.vms.attributes.schedules import SCHEMA
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import reading
-from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
+from oned.resources.vms.schedules.model import SCHEDULES, Repeat, ScheduledAction
 
 type Actions = dict[tuple[str, int], list[ScheduledAction]]
 """Scheduled actions by the type and ID of their VM or backup job."""
@@ -21,8 +24,15 @@ _NUMBERS = {
 
 
 def read(space: Workspace) -> Actions:
-    """Parse and count all scheduled actions, and return them by their parent's type and ID."""
+    """Parse and count all scheduled actions, and return them by their parent's type and ID.
+
+    OpenNebula repeats them by its machine's time zone, which the database does not name. They get
+    that of this process, and a note says so.
+    """
     by_parent = defaultdict(list)
+    zone = time_zones.DEFAULT
+    with suppress(ValueError):
+        zone = time_zones.of_this_process()
     for oid, body in space.staging.rows("schedaction_pool"):
         space.counts[_KIND] += 1
         with space.reading(_KIND, oid):
@@ -36,7 +46,11 @@ def read(space: Workspace) -> Actions:
                 },  # type: ignore[arg-type]
                 **{name: int(items[tag]) for name, tag in _NUMBERS.items() if items.get(tag)},  # type: ignore[arg-type]
             )
-            by_parent[items["TYPE"], action.vm].append(action)
+            by_parent[items["TYPE"], action.vm].append(action.in_zone(zone))
+    if any(it.period != Repeat.NONE and it.is_pending for its in by_parent.values() for it in its):
+        problem = f"Repeated actions keep their days and hours in the time zone {zone}"
+        remedy = "If OpenNebula's machine has another, set TZ for the import, or their TIME_ZONE."
+        space.add(Severity.NOTE, _KIND, None, problem, remedy)
     return by_parent
 
 

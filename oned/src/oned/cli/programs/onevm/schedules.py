@@ -14,8 +14,8 @@ SCHED_ID = Argument("sched_id", convert=integer)
 
 
 def _date(action: _Element, tag: str = "TIME") -> str:
-    """Format the action's timestamp ``tag`` as a local date and time."""
-    return time.strftime("%Y-%m-%d %H:%M", time.localtime(number(action, tag)))
+    """Format the action's timestamp ``tag`` as a local date and time, with its zone."""
+    return time.strftime("%Y-%m-%d %H:%M %Z", time.localtime(number(action, tag)))
 
 
 def _id(action: _Element) -> str:
@@ -27,10 +27,11 @@ def _id(action: _Element) -> str:
 
 
 def _repeat(action: _Element) -> str:
-    """Describe how the action repeats, such as "Weekly 1,5", or return "-"."""
+    """Describe how the action repeats, such as "Weekly 1,5 (UTC)", or return "-"."""
     if not (days := action.findtext("DAYS")):
         return "-"
-    return f"{scheduling.REPEATS[number(action, 'REPEAT')].name.strip('-').title()} {days}"
+    period = scheduling.REPEATS[number(action, "REPEAT")].name.strip("-").title()
+    return f"{period} {days} ({action.findtext('TIME_ZONE') or 'UTC'})"
 
 
 def _end(action: _Element) -> str:

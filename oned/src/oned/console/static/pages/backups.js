@@ -4,7 +4,7 @@ import { timeZone } from "../daytime.js";
 import { h } from "../dom.js";
 import { count, duration, moment, words } from "../format.js";
 import { formButton } from "../forms.js";
-import { atNight, blocked, nextBackup, openJob } from "../nightly.js";
+import { blocked, nextBackup, openJob } from "../nightly.js";
 import { selectionOf } from "../selected.js";
 import { badge, card, choices, empty, facts, heading, link, list, listCard, listQuery, muted, named, reference, table } from "../widgets.js";
 import { buttonFor, changeOwnerButton, deleteButton, factsCard, trouble } from "./common.js";
@@ -35,7 +35,7 @@ const causeNote = (text) => text && h("small.note.whole.risky", text);
 function header(page) {
   page.has.section = "backups";
   return [
-    heading("Backups", {}, formButton("Add backup job", { form: "backupjob-create", values: atNight() }, { style: "primary", done: openJob })),
+    heading("Backups", {}, formButton("Add backup job", { form: "backupjob-create" }, { style: "primary", done: openJob })),
     h("nav.tabs", { "aria-label": "Backups" }, Object.entries(TABS).map(([path, label]) => h("a", { href: `#/${path}`, "aria-current": path === page.path && "page" }, label))),
   ];
 }
@@ -109,7 +109,7 @@ function scheduleCard(job) {
       button("Remove schedule", "backupjob-unschedule", { item: id, style: "small.risky" }));
   }
   return card("Schedule", job.schedules.length ? table(columns, job.schedules) : [
-    job.may_manage && formButton("Set time", { form: "backupjob-schedule", id: job.id, values: atNight() }, { subject: job.name, style: "small.corner" }),
+    job.may_manage && formButton("Set time", { form: "backupjob-schedule", id: job.id }, { subject: job.name, style: "small.corner" }),
     h("p.muted", "None. The job runs only when someone starts it."),
   ]);
 }

@@ -1,5 +1,6 @@
 // A VM's snapshots, backups and scheduled actions.
 
+import { timeZone } from "../daytime.js";
 import { h } from "../dom.js";
 import { MB, bytes, moment, plural } from "../format.js";
 import { nextBackup, nightlyButton } from "../nightly.js";
@@ -81,12 +82,13 @@ export const vmBackups = {
   },
 };
 
-export function repeats({ period, days, end_type, end_value }) {
+export function repeats({ period, days, time_zone, end_type, end_value }) {
   if (period === ONCE) return "Once";
   const numbers = [...new Set(days.split(",").map(Number))];
-  let text = `On day ${numbers.join(", ")} of each ${period === MONTHLY ? "month" : "year"} (UTC)`;
+  let text = `On day ${numbers.join(", ")} of each ${period === MONTHLY ? "month" : "year"}`;
   if (period === HOURLY) text = numbers[0] === 1 ? "Every hour" : `Every ${numbers[0]} hours`;
-  if (period === WEEKLY) text = numbers.length === WEEKDAYS.length ? "Every day" : `Every ${numbers.map((it) => WEEKDAYS[it]).join(", ")} (UTC)`;
+  if (period === WEEKLY) text = numbers.length === WEEKDAYS.length ? "Every day" : `Every ${numbers.map((it) => WEEKDAYS[it]).join(", ")}`;
+  if (text !== "Every hour") text += ` (${time_zone ?? "UTC"})`;
   return [text, end_type === END_COUNT && `, ${plural(end_value, "more time")}`, end_type === END_DATE && `, until ${moment(end_value)}`];
 }
 
@@ -103,7 +105,7 @@ export const vmSchedule = {
     if (!main) return null;
     const columns = {
       Action: by("action", (it) => named(actionLabel(it.action), target(main, it))),
-      Next: by("time", (it) => (it.is_pending ? moment(it.time) : muted("Never again"))),
+      Next: by("time", (it) => (it.is_pending ? named(moment(it.time), timeZone()) : muted("Never again"))),
       Repeat: repeats,
       "Last run": (it) => [it.done > 0 && moment(it.done), it.message && h("small.note.whole.risky", it.message)],
       Actions: (it) => h("div.buttons",

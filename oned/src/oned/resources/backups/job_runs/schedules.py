@@ -42,8 +42,7 @@ def write(draft: Draft, job: BackupJob, old: ScheduledAction, vector: Mapping[st
     """
     if vector.get("ACTION", "").strip().lower() not in ("", BACKUP):
         raise internal_error(f"The ACTION of a backup job is always {BACKUP}")
-    now = draft.call.now
-    new = reading.read(old, checks.given(vector, without=("ARGS",)), now, now)
+    new = reading.accept(draft.call, old, checks.given(vector, without=("ARGS",)))
     job.sched_actions.add(new.id)
     draft.put(JOB_SCHEDULES, new)
     return new.id

@@ -26,10 +26,10 @@ SNAPSHOT_ACTIONS = {
 }
 """The names of the values that each snapshot action expects in ARGS."""
 
-_TIME = Pattern(r"\+?[0-9]{1,10}", "seconds since 1970, or +seconds after the VM's creation")
+_TIME = Pattern(r"\+?[0-9]{1,10}", "seconds since 1970, or +seconds from now")
 _WARNING = Pattern(
     r"[+-]?[0-9]{1,10}",
-    "seconds since 1970, +seconds after the VM's creation, or -seconds before TIME",
+    "seconds since 1970, +seconds from now, or -seconds before TIME",
 )
 
 SCHEMA = Schema(
@@ -37,13 +37,15 @@ SCHEMA = Schema(
         "ACTION": Choice(*_STATE_ACTIONS, *SNAPSHOT_ACTIONS, BACKUP),
         "ARGS": Text(256),
         "TIME": _TIME,
+        "TIME_OF_DAY": Pattern(r"([01][0-9]|2[0-3])(:[0-5][0-9]){1,2}", "a time such as 02:00"),
+        "TIME_ZONE": Text(64),
         "WARNING": _WARNING,
         "REPEAT": Integer(-1, 3),
         "DAYS": Pattern(r"[0-9]{1,3}( ?, ?[0-9]{1,3}){0,365}", "numbers separated by commas"),
         "END_TYPE": Integer(-1, 2),
         "END_VALUE": Integer(-1, 10**10),
     },
-    guarded=("ARGS", "REPEAT", "DAYS", "END_TYPE", "END_VALUE"),
+    guarded=("ARGS", "REPEAT", "DAYS", "END_TYPE", "END_VALUE", "TIME_OF_DAY", "TIME_ZONE"),
 )
 
 TOPIC = Topic(others={NAME: Repeated(SCHEMA, ACTIONS_MAX, has_labels=True)})

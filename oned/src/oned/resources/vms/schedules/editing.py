@@ -15,12 +15,9 @@ from oned.resources.datastores import Datastore
 from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, BACKUP, NAME
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import reading, recurrence, timing
-from oned.resources.vms.schedules.model import OWNER, SCHEDULES, Repeat, ScheduledAction
+from oned.resources.vms.schedules import reading
+from oned.resources.vms.schedules.model import OWNER, SCHEDULES, ScheduledAction
 from oned.template import Template
-
-_CLOCK_SECONDS = 10
-"""The time that a client gives for "now" may be so much before the creation of its VM."""
 
 
 def take(draft: Draft, vm: Vm) -> None:
@@ -30,10 +27,8 @@ def take(draft: Draft, vm: Vm) -> None:
         egid = callers.group_for(draft.call, vm)
         for number, vector in enumerate(vectors):
             with checks.within(f"{NAME} {number}"):
-                new = write(draft, vm, allocate(draft, vm)._replace(egid=egid), vector)
-            # A template is older than its VM, which has not missed the series' earlier runs.
-            if new.period != Repeat.NONE and new.time < (born := vm.stime - _CLOCK_SECONDS):
-                draft.put(SCHEDULES, recurrence.skipped(new, born))
+                blank = allocate(draft, vm)._replace(egid=egid)
+                write(draft, vm, blank, vector, may_have_ended=True)
 
 
 def allocate(draft: Draft, vm: Vm) -> ScheduledAction:
@@ -50,21 +45,27 @@ def allocate(draft: Draft, vm: Vm) -> ScheduledAction:
     return ScheduledAction(vm.oid, draft.new_id(SCHEDULES.name) - 1)
 
 
-def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str]) -> ScheduledAction:
-    """Apply a vector's items to the action ``old``, store it for the VM, and return it.
+def write(
+    draft: Draft,
+    vm: Vm,
+    old: ScheduledAction,
+    vector: Mapping[str, str],
+    *,
+    may_have_ended: bool = False,
+) -> None:
+    """Apply a vector's items to the action ``old``, and store it for the VM.
 
-    Raises ``Failure`` if it is invalid, or the caller may not perform it.
+    Raises ``Failure`` if it is invalid, or the caller may not perform it. ``may_have_ended``
+    accepts a series that is over, as in an old template.
     """
     call = draft.call
-    created = timing.origin(call, vector.get("ACTION", "").strip().lower() or old.action, vm.stime)
     with checks.inside(NAME):
-        new = reading.read(old, vector, created, call.now)
+        new = reading.accept(call, old, vector, may_have_ended=may_have_ended)
     call.authorize(needs(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))
     if new.action == BACKUP and new.args != old.args:
         _warn_of_datastore(call, new)
     vm.sched_actions |= {new.id}
     draft.put(SCHEDULES, new)
-    return new
 
 
 def _warn_of_datastore(call: Call, action: ScheduledAction) -> None:

@@ -3,6 +3,7 @@
 from enum import IntEnum
 from typing import NamedTuple
 
+from oned.base import time_zones
 from oned.model.pools import xml
 from oned.model.pools.paths import BodyFields
 from oned.model.tables.entry import Reader
@@ -34,6 +35,9 @@ class ScheduledAction(NamedTuple):
     Attributes:
         time: of the next run.
         period: a ``Repeat``.
+        days: DAYS. Unless the series follows UTC, its time zone and one local time of the series
+            come next, as in ``1,5@Europe/Madrid@1916424000``. ``time`` cannot supply that local
+            time, because the clocks may skip it on the day of the next run.
         end_value: the runs that are left, or the latest time of a run.
         done: the time of the last run.
         message: why it was last refused.
@@ -54,6 +58,35 @@ class ScheduledAction(NamedTuple):
     warning: int = 0
     uid: int = OWNER
     egid: int = -1
+
+    @property
+    def listed_days(self) -> str:
+        """The value of DAYS, such as "1,5"."""
+        return self.days.partition("@")[0]
+
+    @property
+    def time_zone(self) -> str:
+        """The name of the time zone whose days and hours the series keeps."""
+        return self.days.split("@")[1] if "@" in self.days else time_zones.DEFAULT
+
+    @property
+    def local_time(self) -> int:
+        """The local time of one run, from which those of the others are counted."""
+        return int(self.days.split("@")[2]) if "@" in self.days else self.time
+
+    def in_zone(self, name: str, local_time: int | None = None) -> ScheduledAction:
+        """Return a copy whose series keeps the days and hours of the time zone ``name``.
+
+        ``local_time`` is by default that of the next run. An action that runs once, or every hour,
+        needs no zone.
+        """
+        days = self.listed_days
+        is_each_hour = self.period == Repeat.HOURLY and days.lstrip("0") == "1"
+        if name == time_zones.DEFAULT or self.period == Repeat.NONE or is_each_hour:
+            return self._replace(days=days)
+        if local_time is None:
+            local_time = time_zones.to_local(name, self.time)
+        return self._replace(days=f"{days}@{name}@{local_time}")
 
     @property
     def is_pending(self) -> bool:
@@ -83,13 +116,15 @@ class ScheduledAction(NamedTuple):
             "ARGS": self.args,
             "TIME": self.time,
             "REPEAT": self.period,
-            "DAYS": self.days,
+            "DAYS": self.listed_days,
             "END_TYPE": self.end_type,
             "END_VALUE": self.end_value,
             "DONE": self.done,
             "MESSAGE": self.message,
             "WARNING": self.warning,
         }
+        if self.time_zone != time_zones.DEFAULT:
+            fields["TIME_ZONE"] = self.time_zone
         return xml.record("SCHED_ACTION", fields)
 
 

@@ -2,12 +2,17 @@
 
 import re
 from collections.abc import Mapping
+from datetime import UTC, datetime
 
+from oned.base import time_zones
+from oned.base.time_zones import DAY
 from oned.fitness.clocks import is_future
+from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
+from oned.model.tables.levels import Level
 from oned.resources.vms.attributes.schedules import BACKUP, SCHEMA, SNAPSHOT_ACTIONS
-from oned.resources.vms.schedules import recurrence
+from oned.resources.vms.schedules import recurrence, timing
 from oned.resources.vms.schedules.model import End, Repeat, ScheduledAction
 from oned.template import types
 
@@ -17,22 +22,50 @@ _DAYS: dict[int, tuple[str, int, int]] = {
     Repeat.YEARLY: ("Days in a year", 0, 365),
     Repeat.HOURLY: ("Hours", 1, 168),
 }
+_WEEK = 7
+_ENDS_EARLY = "END_VALUE ends the action before its first run"
+
+_LATE_SECONDS = 10
+"""The time that a client gives for "now" may be so far in the past."""
+
+
+def accept(
+    call: Call, old: ScheduledAction, vector: Mapping[str, str], *, may_have_ended: bool = False
+) -> ScheduledAction:
+    """Return the action ``old`` with a vector's items applied, in a form that the zone can store.
+
+    Raises ``Failure`` if it is invalid, or if its series is over before its first run, unless
+    ``may_have_ended`` allows that.
+    """
+    origin = timing.origin(call, vector.get("ACTION", "").strip().lower() or old.action)
+    new = read(old, vector, origin, call.now)
+    if new.done < 0 and not (new.is_pending or may_have_ended):
+        raise internal_error(_ENDS_EARLY, attribute="END_VALUE")
+    if new.time_zone == time_zones.DEFAULT or call.has(Level.SAFE_DEFAULTS):
+        return new
+    in_utc = new.in_zone(time_zones.DEFAULT)
+    is_daily = new.period == Repeat.WEEKLY and len(set(new.listed_days.split(","))) == _WEEK
+    has_same_date = time_zones.to_local(new.time_zone, new.time) // DAY == new.time // DAY
+    if not (is_daily or has_same_date or new.period == Repeat.HOURLY):
+        call.require(Level.SAFE_DEFAULTS, "A series whose days are not those of UTC")
+    call.warn("The zone's upgrade is not finished, so this series ignores daylight saving time")
+    return in_utc
 
 
 def read(
-    old: ScheduledAction, vector: Mapping[str, str], created: int, now: int = 0
+    old: ScheduledAction, vector: Mapping[str, str], origin: int, now: int = 0
 ) -> ScheduledAction:
     """Return the action ``old`` with a vector's items applied, or raise ``Failure`` if invalid.
 
-    Relative times count from ``created``, the VM's STIME. ``now``, if given, is used to reschedule
-    an action that has already run.
+    Relative times count from ``origin``. A change never makes an action overdue at ``now``: a
+    series skips to its next run, and any other action is refused.
     """
     checks.validate(SCHEMA, vector)
     items = checks.given(SCHEMA.canonical(vector))
 
     def time(name: str, default: int) -> int:
-        """Return the item ``name`` as a number, or ``default``. "+N" counts from ``created``."""
-        start = created if items.get(name, "").startswith("+") else 0
+        """Return the item ``name`` as a number, or ``default``. "+N" counts from ``origin``."""
+        start = origin if items.get(name, "").startswith("+") else 0
         return start + int(items.get(name, default))
 
     action = items.get("ACTION", old.action)
@@ -44,7 +77,7 @@ def read(
         time=time("TIME", old.time),
         warning=time("WARNING", old.warning),
         period=period,
-        days="" if period == Repeat.NONE else items.get("DAYS", old.days),
+        days="" if period == Repeat.NONE else items.get("DAYS", old.listed_days),
         end_type=end_type,
         end_value=int(items.get("END_VALUE", old.end_value if end_type == old.end_type else -1)),
         message="",
@@ -55,27 +88,63 @@ def read(
         raise internal_error("No TIME in template for Scheduled Action.", attribute="TIME")
     api_call(new)
     if period != Repeat.NONE:
-        new = _repeated(new)
-        # After the first run, TIME is the server's choice among the former days.
-        if old.done >= 0 and new.time == old.time > now > 0 and new.period != Repeat.HOURLY:
-            return new._replace(time=recurrence.following(new, max(now, old.done)))
-        return new
+        _check_series(new)
+        return _continued(old, _localized(old, new, items), now)
     if "DAYS" in items and "REPEAT" not in items:
         raise internal_error("DAYS set, but REPEAT is empty", attribute="REPEAT")
+    new = _localized(old, new, items)
     if new.time != old.time and now and is_future(old.done, now):
         new = new._replace(done=now)
     if new.time != old.time and not new.is_pending:
         raise internal_error(
             f"TIME must be after the action's last run, at {new.done}", attribute="TIME"
         )
+    if new.is_pending and _becomes_overdue(old, new, now):
+        raise internal_error(
+            f"The time {datetime.fromtimestamp(new.time, UTC):%F %T} UTC has passed."
+            " Give a later TIME, or +0 for now",
+            attribute="TIME",
+        )
     return new
 
 
-def _repeated(action: ScheduledAction) -> ScheduledAction:
-    """Validate a repeated action's DAYS and end, and return it with a TIME after its last run.
+def _becomes_overdue(old: ScheduledAction, new: ScheduledAction, now: int) -> bool:
+    """Return True if the time of ``new`` has passed, and ``old`` was not waiting for that run."""
+    is_same = (old.time, old.action, old.args) == (new.time, new.action, new.args)
+    return new.time < now - _LATE_SECONDS and not (is_same and old.is_pending)
 
-    Raises ``Failure`` if they are invalid.
+
+def _localized(
+    old: ScheduledAction, new: ScheduledAction, items: Mapping[str, str]
+) -> ScheduledAction:
+    """Return ``new`` with the TIME_ZONE and TIME_OF_DAY in ``items`` applied.
+
+    Without TIME_OF_DAY, a TIME that belongs to the series ``old`` keeps that series' hours. Raises
+    ``Failure`` if the zone is unknown.
     """
+    zone = items.get("TIME_ZONE", old.time_zone)
+    if zone not in time_zones.names():
+        raise internal_error(
+            "TIME_ZONE must be the name of a time zone, such as Europe/Madrid",
+            attribute="TIME_ZONE",
+        )
+    if "TIME_OF_DAY" in items:
+        local = time_zones.next_local(zone, items["TIME_OF_DAY"], new.time)
+        new = new._replace(time=time_zones.to_instant(zone, local)).in_zone(zone, local)
+        if new.period == Repeat.NONE:
+            return new
+        return new._replace(time=recurrence.following(new, new.time - 1))
+    keeps_hours = (
+        zone == old.time_zone != time_zones.DEFAULT
+        and new.period != Repeat.NONE
+        and recurrence.step(new) == recurrence.step(old)
+        and new.time in (old.time, recurrence.following(old, new.time - 1))
+    )
+    return new.in_zone(zone, old.local_time if keeps_hours else None)
+
+
+def _check_series(action: ScheduledAction) -> None:
+    """Raise ``Failure`` if a repeated action's DAYS or end are invalid."""
     if not action.days:
         raise internal_error("Repeat set, but DAYS are empty", attribute="DAYS")
     unit, least, most = _DAYS[action.period]
@@ -90,12 +159,18 @@ def _repeated(action: ScheduledAction) -> ScheduledAction:
     if action.end_type == End.NONE and action.end_value > 0:
         raise internal_error("END_VALUE set, but END_TYPE is empty", attribute="END_TYPE")
     if action.done < 0 and not action.is_pending:
-        raise internal_error(
-            "END_VALUE ends the action before its first run", attribute="END_VALUE"
-        )
-    if action.time <= action.done:  # a client sends back the TIME of a run that is over
-        return action._replace(time=recurrence.following(action, action.done))
-    return action
+        raise internal_error(_ENDS_EARLY, attribute="END_VALUE")
+
+
+def _continued(old: ScheduledAction, new: ScheduledAction, now: int) -> ScheduledAction:
+    """Return the series ``new``, which replaces ``old``, with the time of its next run."""
+    if new.time <= new.done:  # a client sends back the TIME of a run that is over
+        new = new._replace(time=recurrence.following(new, new.done))
+    # After the first run, TIME is the server's choice among the former days.
+    is_chosen = old.done >= 0 and new.time == old.time > now > 0 and new.period != Repeat.HOURLY
+    if is_chosen or _becomes_overdue(old, new, now):
+        return new._replace(time=recurrence.following(new, max(now, old.done)))
+    return new
 
 
 def operation(action: ScheduledAction) -> str:

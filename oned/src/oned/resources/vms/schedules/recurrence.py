@@ -1,13 +1,14 @@
-"""The times of a repeated action. Days are those of UTC, so that all servers agree."""
+"""The times of a repeated action, which keeps the days and hours of its time zone."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from datetime import UTC, datetime
-from itertools import count
+from itertools import count, takewhile
 
+from oned.base import time_zones
+from oned.base.time_zones import DAY
 from oned.resources.vms.schedules.model import End, Repeat, ScheduledAction
 
 _HOUR = 3600
-_DAY = 86400
 
 LATE_SECONDS = 10
 """The last run of a series may begin so long after its time, even if that is past the end."""
@@ -15,46 +16,47 @@ LATE_SECONDS = 10
 
 def following(action: ScheduledAction, now: int) -> int:
     """Return the time of a repeated action's first run after ``now``, ignoring its end."""
-    last, step = _grid(action, now)
-    return next(_matching(action, count(last + step, step)))
+    return next(time for time in _runs(action, now - DAY, step(action)) if time > now)
 
 
 def latest(action: ScheduledAction, now: int) -> int:
     """Return the last time at which a due action should have run."""
     if action.period == Repeat.NONE:
         return action.time
-    last, step = _grid(action, now)
-    return next(_matching(action, range(last, action.time, -step)), action.time)
+    later = takewhile(lambda time: time > action.time, _runs(action, now + DAY, -step(action)))
+    return next((time for time in later if time <= now), action.time)
 
 
-def _grid(action: ScheduledAction, now: int) -> tuple[int, int]:
-    """Return the last possible run time up to ``now``, and the seconds between such times.
+def step(action: ScheduledAction) -> int:
+    """Return the seconds of local time between possible runs: a day, or the hourly interval."""
+    return int(action.listed_days) * _HOUR if action.period == Repeat.HOURLY else DAY
 
-    They are a day apart, or the interval of an hourly action. The list of days is not applied yet.
+
+def _runs(action: ScheduledAction, around: int, stride: int) -> Iterator[int]:
+    """Yield the Unix times of a series without end, from about the time ``around``.
+
+    ``stride`` is its ``step``, or the negative to go backwards. Callers begin a day away from the
+    time that they want, because the clocks may change in between.
     """
-    step = int(action.days) * _HOUR if action.period == Repeat.HOURLY else _DAY
-    return now - (now - action.time) % step, step
+    zone = action.time_zone
+    start = time_zones.to_local(zone, around)
+    for local in count(start - (start - action.local_time) % abs(stride), stride):
+        if action.period == Repeat.HOURLY or _is_listed(action, local):
+            yield time_zones.to_instant(zone, local)
 
 
-def _matching(action: ScheduledAction, times: Iterable[int]) -> Iterator[int]:
-    """Yield those ``times`` that fall on one of the action's DAYS, or all for an hourly action.
+def _is_listed(action: ScheduledAction, local: int) -> bool:
+    """Return True if a local time falls on one of the action's DAYS.
 
     A day that a month or year lacks stands for its last day.
     """
-    if action.period == Repeat.HOURLY:
-        yield from times
-        return
-    days = {int(day) for day in action.days.split(",")}
-    highest = max(days)
-    for time in times:
-        today = _day(action, time)
-        tomorrow = _day(action, time + _DAY)
-        if today in days or tomorrow < today < highest:
-            yield time
+    days = {int(day) for day in action.listed_days.split(",")}
+    today = _day(action, local)
+    return today in days or _day(action, local + DAY) < today < max(days)
 
 
 def _day(action: ScheduledAction, time: int) -> int:
-    """Return a time's day of the week (Sunday is 0), month (from 1) or year (from 0), by REPEAT."""
+    """Return a local time's day of the week (Sunday is 0), month (from 1) or year (from 0)."""
     date = datetime.fromtimestamp(time, UTC)
     if action.period == Repeat.WEEKLY:
         return date.isoweekday() % 7

@@ -3,9 +3,7 @@
 The zone's time, ``call.now``, stays behind the servers' clocks until their jump is accepted.
 """
 
-from oned.fitness.clocks import is_future
 from oned.model.calls.call import Call
-from oned.model.leaps import Leaps
 from oned.resources.vms.attributes.schedules import BACKUP
 from oned.resources.vms.schedules import power
 
@@ -30,19 +28,13 @@ def now_for(call: Call, action: str) -> int:
     return HELD
 
 
-def origin(call: Call, action: str, created: int) -> int:
-    """Return the time from which a relative TIME, such as "+3600", counts for ``action``.
+def origin(call: Call, action: str) -> int:
+    """Return the time from which a relative TIME, such as "+3600", counts for ``action``: now.
 
-    That is ``created``, the VM's creation time, corrected for jumps of the clocks. A destructive
-    action counts from the later of the possible dates. Otherwise, accepting a jump could terminate
-    a new VM.
+    After the clocks have jumped, a destructive action counts from the later of the possible dates.
+    Otherwise, accepting the jump could terminate a new VM.
     """
-    if is_future(created, call.now):
-        return call.now
-    offsets = call.clock_offsets()
-    if offsets.ahead and created > offsets.since and _deletes(action):
-        return created + offsets.ahead
-    return Leaps(call).actual(created)
+    return latest_now(call) if _deletes(action) else call.now
 
 
 def _deletes(action: str) -> bool:
