@@ -39,7 +39,7 @@ def test_a_set_of_vms_is_backed_up_every_night(demo, visit):
     nora.button("Back up nightly").click()
     expect(dialog.get_by_label("Every day at")).to_have_value("02:00")
     nora.answer("Every day at", "03:30", dialog)
-    nora.sees("18:30 UTC", "dialog")
+    nora.sees("03:30 Asia/Tokyo", "dialog")
     check("add")
     dialog.get_by_role("button", name="Back up nightly").click()
     nora.has_state("Never run")

@@ -1,5 +1,7 @@
 """``--schedule``, ``sched-*`` and charters as they are typed, and as pyone reads the result."""
 
+import time
+
 import pytest
 
 from tests.oned.api.conftest import config, database, one, server, sources, typed
@@ -21,7 +23,15 @@ async def actions(one):
     return read
 
 
-async def test_an_action_is_added_changed_and_deleted(typed, actions, tmp_path):
+@pytest.fixture
+def set_zone():
+    with pytest.MonkeyPatch.context() as patch:
+        yield lambda name: (patch.setenv("TZ", name), time.tzset())
+    time.tzset()
+
+
+async def test_an_action_is_added_changed_and_deleted(typed, actions, tmp_path, set_zone):
+    set_zone("UTC")
     options = ("--schedule", "2040-01-01 8:00Z", "--weekly", "1,5", "--end", 3)
     assert await typed("onevm", "poweroff", 0, "--hard", *options) == (
         0,
@@ -31,16 +41,35 @@ async def test_an_action_is_added_changed_and_deleted(typed, actions, tmp_path):
     (tmp_path / "lines").write_text('DAYS="2,3"\nACTION=snapshot-create\nARGS="a<b"')
     assert await typed("onevm", "sched-update", 0, 0, tmp_path / "lines") == (0, "", "")
     assert await actions("TIME", "DAYS", "ARGS") == [("2209017600", "2,3", "a<b")]
-    assert "Weekly 2,3 After 3 times Waiting" in (await typed("onevm", "show", 0))[1]
+    assert "Weekly 2,3 (UTC) After 3 times Waiting" in (await typed("onevm", "show", 0))[1]
     assert await typed("onevm", "sched-delete", 0, 0) == (0, "", "")
     assert await actions() == []
 
 
-@pytest.mark.parametrize(("start", "warnings"), [("00:00", 1), ("2020-01-01", 1), ("now", 0)])
-async def test_a_start_in_the_past_is_accepted_with_a_warning(typed, actions, start, warnings):
-    code, _, errors = await typed("onevm", "poweroff", 0, "--schedule", start, "--weekly", 0)
-    assert (code, errors.count("the first run is now")) == (0, warnings)
-    assert await actions("ACTION") == [("poweroff",)]
+@pytest.mark.parametrize("suffix", ["", "Z", "-11:00"])
+async def test_a_time_of_day_is_the_next_one(typed, actions, set_zone, suffix):
+    set_zone("Asia/Tokyo")
+    earlier = int(time.time()) - 120
+    offset = {"": 9, "Z": 0, "-11:00": -11}[suffix] * 3600
+    start = time.strftime("%H:%M:%S", time.gmtime(earlier + offset)) + suffix
+    await typed("onevm", "terminate", 0, "--schedule", start)
+    assert await actions("TIME") == [(str(earlier + 86400),)]
+
+
+async def test_a_date_in_the_past_is_refused(typed, actions):
+    code, _, errors = await typed("onevm", "terminate", 0, "--schedule", "2020-01-01")
+    assert (code != 0, "has passed" in errors, await actions()) == (True, True, [])
+
+
+@pytest.mark.parametrize(
+    ("setting", "name"), [("Asia/Tokyo", "Asia/Tokyo"), ("ABC-9", "Etc/GMT-9")]
+)
+async def test_a_series_gets_the_users_zone(typed, actions, set_zone, setting, name):
+    set_zone(setting)
+    await typed("onevm", "resume", 0, "--schedule", "8:00", "--weekly", 1)
+    ((first, zone),) = await actions("TIME", "TIME_ZONE")
+    assert (time.strftime("%w %H:%M", time.localtime(int(first))), zone) == ("1 08:00", name)
+    assert f"Weekly 1 ({name})" in (await typed("onevm", "show", 0))[1]
 
 
 async def test_a_snapshots_arguments_are_kept(typed, actions):

@@ -22,7 +22,7 @@ def test_just_the_actions_with_a_shutdown_step_mention_the_timeout():
         for name, arguments in operation.KIND.actions.items()
         if "shutdown" in operation.STEPS and not arguments.get("hard")
     }
-    assert {name for name, action in POWER_ACTIONS.items() if action.shuts_down} == shutting_down
+    assert {name for name, action in POWER_ACTIONS.items() if action.if_slow} == shutting_down
 
 
 async def test_the_dialogs_name_the_zones_timeout(admin, vm):

@@ -239,7 +239,7 @@ def test_what_opennebula_has_miscounted_is_corrected_with_a_note(imported, cloud
     cloud.objects["IMAGE"][0]["VMS"].add(99)
     cloud.objects["GROUP"][1]["USERS"].clear()
     cloud.charge(cloud.objects["VM"][0], "VM", None, VMS=1)
-    scheduled(cloud, "VM", 99, "reboot")
+    scheduled(cloud, "VM", 99, "reboot", REPEAT=-1)
     zone = imported(cloud)
     assert zone.findings(*ALL) == [
         "GROUP 1 (users): Its list USERS was wrong about 2, and is corrected.",
@@ -322,6 +322,14 @@ def test_context_files_groups_and_schedules_follow_their_vm(imported, cloud):
     forget(zone, 0)
     assert zone.texts("vmgroup", group, "ROLES/ROLE/VMS") == []
     assert zone.texts("image", script, "STATE") == ["1"]
+
+
+def test_a_series_gets_the_time_zone_of_the_import(imported, cloud, monkeypatch):
+    monkeypatch.setattr("oned.base.time_zones.of_this_process", lambda: "Asia/Tokyo")
+    scheduled(cloud, "VM", 0, "reboot", REPEAT=0, DAYS=1)
+    zone = imported(cloud)
+    assert zone.texts("vm", 0, "TEMPLATE/SCHED_ACTION/TIME_ZONE") == ["Asia/Tokyo"]
+    assert any("time zone Asia/Tokyo" in finding for finding in zone.findings(*ALL))
 
 
 def test_bills_are_kept_until_their_month_is_calculated_again(imported, cloud):

@@ -17,6 +17,7 @@ budget.
   users up to date, and ``suspensions`` ends their access.
 - ``freshness`` waits until this server has every acknowledged write.
 - ``leader`` finds the leader; ``forwarding`` sends it a request, which ``attempts`` watches.
+- ``shown_parts`` makes a console's call act only on the disk or snapshot that its dialog showed.
 - ``peer_calls`` has typed calls between the zone's servers.
 - ``auditor`` stores, logs and trims audit records in the background.
 - ``channels`` has backups, tunnels, uploads, events and OneGate.

@@ -26,7 +26,8 @@ access to the API.
   errors.
 - ``task_states`` tells whether the work of a call still runs, or how it ended.
 - ``forms`` declares the forms; ``submits`` previews them, and submits each exactly once.
-  ``form_requests`` bounds the work of repeated requests.
+  ``form_requests`` bounds the work of repeated requests, and ``seen_parts`` notices when a disk
+  or snapshot was replaced.
 - ``static`` has the browser's code: plain ES modules, which ``bundle`` joins, and CSS.
 
 Terms:

@@ -6,7 +6,8 @@ the change, the leader stores a receipt that maps the key to the answer: see
 attempt took effect.
 
 A preview has a digest of its result: see ``forms.results``. A submit that sends it back is refused
-if a new dry run gives another one. That check is not part of the call's transaction.
+if a new dry run gives another one. That check is not part of the call's transaction. The check
+that a disk, snapshot or other part is still the one that was shown is: see ``seen_parts``.
 """
 
 from contextlib import suppress
@@ -18,7 +19,7 @@ from msgspec import Meta, Struct
 
 from oned.api.channels.http_access import Refusal
 from oned.base.errors import TemplateError
-from oned.console import backup_obstacles, forms
+from oned.console import backup_obstacles, forms, seen_parts
 from oned.console.forms import dry_runs, results
 from oned.console.forms.base import FORMS, ApiCall, Form
 from oned.console.forms.fields import Refused
@@ -81,6 +82,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
     try:
         if filled.ids:
             return shown | await form.describe_several(filled.ids)
+        shown["parts"] = seen_parts.describe(viewer, form.owners())
         await form.load()
         shown["fields"] = [
             field.describe() | {"is_stored": field.name in form.stored}
@@ -89,6 +91,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         shown["warning"] = form.warning()
         shown["notes"] = form.notes()
         call = form.call()
+        seen_parts.check(viewer, call, filled.seen)
         verdict = await dry_runs.decide(viewer, call) if form.REHEARSES else dry_runs.Verdict()
         shown["notes"] += map(wording.sentence, verdict.warnings)
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
@@ -178,7 +181,7 @@ async def _send_once(form: Form, submit: Submit) -> int:
         if (answer := _earlier_answer(viewer, submit)) is not None:
             return answer
     try:
-        call = await viewer.charged(_checked_call(form, is_current=is_current))
+        call, parts = await viewer.charged(_checked_call(form, submit, is_current=is_current))
         if _RESULT in submit.seen and form.REHEARSES:
             await viewer.charged(_check_result(form, submit, is_current=is_current))
     except Failure as failure:
@@ -194,7 +197,9 @@ async def _send_once(form: Form, submit: Submit) -> int:
         raise _no_receipt()
     if submit.attempt == "inquiry":
         raise Refused("", "The zone had no leader for too long, and nothing was changed.")
-    return await viewer.write(call.method, *call.parameters, key=submit.key if has_receipt else "")
+    if not has_receipt:
+        return await viewer.write(call.method, *call.parameters)
+    return await viewer.write(call.method, *call.parameters, key=submit.key, parts=parts)
 
 
 def _earlier_answer(viewer: Viewer, submit: Submit) -> int | None:
@@ -241,13 +246,13 @@ def _has_receipts(viewer: Viewer, *, at_master: bool) -> bool:
     return not (at_master and viewer.services.membership.is_slave)
 
 
-async def _checked_call(form: Form, *, is_current: bool) -> ApiCall:
-    """Load the form, validate its answers, and return its API call.
+async def _checked_call(form: Form, submit: Submit, *, is_current: bool) -> tuple[ApiCall, str]:
+    """Load the form, validate its answers, and return its API call and its parts' fingerprint.
 
     Raises:
-        Failure: an answer is unexpected, missing or invalid, or an edited value was changed
-            concurrently. A form that edits stored values also fails unless ``is_current``, which
-            says that this server has caught up.
+        Failure: an answer is unexpected, missing or invalid, or an edited value or a part was
+            changed concurrently. A form that edits stored values also fails unless ``is_current``,
+            which says that this server has caught up.
     """
     await form.load()
     if form.stored and not is_current:  # Old values would be written back.
@@ -259,6 +264,7 @@ async def _checked_call(form: Form, *, is_current: bool) -> ApiCall:
         if field.is_required and not form.values[name]:
             raise Refused(name, "Fill in this field")
     try:
-        return form.call()
+        call = form.call()
+        return call, seen_parts.check(form.viewer, call, submit.seen)
     except TemplateError as error:
         raise failures.from_template(error) from None

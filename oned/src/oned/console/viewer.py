@@ -208,17 +208,18 @@ class Viewer:
         return await joined(self.read(name, *parameters))
 
     async def write(
-        self, name: str, *parameters: str | int | tuple[int, ...], key: str = ""
+        self, name: str, *parameters: str | int | tuple[int, ...], key: str = "", parts: str = ""
     ) -> int:
         """Run a write method through the API's dispatcher, and return the ID that it answers.
 
         A follower forwards the call to the leader. Of the calls with the same non-empty ``key``,
-        only one takes effect.
+        only one takes effect. ``parts`` needs a key, and is the argument of
+        ``shown_parts.only_for``.
 
         Raises:
             Failure: as a client would see it, also if the outcome is unknown.
         """
-        session = f"{self.ticket}/{key}" if key else str(self.ticket)
+        session = "/".join(filter(None, (str(self.ticket), key, parts)))
         body = xmlrpc.client.dumps((session, *parameters), name)
         work = self.work()
         answer = await self.charged(self.api.dispatcher.answer(Envelope(body.encode(), work)), work)

@@ -285,7 +285,7 @@ def test_an_owner_may_schedule_a_backup_but_not_start_one(zone):
     with pytest.raises(Failure, match="ADMIN VM"):
         zone(ALICE, "one.vm.backup", 0, VAULT, False)
     zone.back_up()
-    action = f'SCHED_ACTION=[ACTION=backup, TIME=1, ARGS="{VAULT},1"]'
+    action = f'SCHED_ACTION=[ACTION=backup, TIME=+0, ARGS="{VAULT},1"]'
     zone(ALICE, "one.vm.schedadd", 0, text(action))
     zone.decide(due_actions.run_due, all_methods(), 0)
     assert (zone.visit(), zone.finish(), zone.chains()) == ([0], BOTH, [[0], [0]])

@@ -81,7 +81,9 @@ def test_a_backup_keeps_the_rights_of_who_has_asked_for_it(zone, way):
     zone.back_up()
     zone.admin("vm.chmod", 0, *TO_GROUP)
     if way == "schedule":
-        zone(BOB, "one.vm.schedadd", 0, text(f"SCHED_ACTION=[ACTION=backup, ARGS={VAULT}, TIME=1]"))
+        zone(
+            BOB, "one.vm.schedadd", 0, text(f"SCHED_ACTION=[ACTION=backup, ARGS={VAULT}, TIME=+0]")
+        )
         zone.decide(due_actions.run_due, METHODS, 0)
         zone.visit()
     else:

@@ -235,17 +235,43 @@ def test_a_templates_action_keeps_the_group_of_the_token(zone):
     assert "Not authorized" in zone.shown("MESSAGE", oid)[0]
 
 
-@pytest.mark.parametrize("items", ["", ", REPEAT=3, DAYS=24"])
-def test_a_time_in_the_past_means_at_once(zone, items):
-    zone.add(f"ACTION=reboot, TIME={NOW - 100 * HOUR}{items}")
-    assert [zone.tick(), zone.tick()] == [True, False]
-    assert zone.shown("DONE") == [str(NOW)]
+def test_a_time_in_the_past_is_refused(zone):
+    past = f"ACTION=terminate, TIME={NOW - 60}"
+    with pytest.raises(Failure, match="22:12:20 UTC has passed"):
+        zone.add(past)
+    with pytest.raises(Failure, match="has passed"):
+        zone.create(f"{SMALL}SCHED_ACTION=[{past}]")
+    zone.add("ACTION=terminate, TIME=+60")
+    with pytest.raises(Failure, match="has passed"):
+        zone.change(past)
 
 
-def test_relative_times_count_from_the_vms_creation(zone):
+def test_an_overdue_action_can_be_sent_again_but_not_become_another(zone):
+    zone.add(items := f"ACTION=reboot, TIME={NOW}")
+    zone.known.now += HOUR
+    zone.change(items)
+    with pytest.raises(Failure, match="has passed"):
+        zone.change("ACTION=terminate")
+
+
+def test_a_series_that_began_in_the_past_waits_for_its_next_run(zone):
+    zone.add(f"ACTION=reboot, TIME={NOW - 100 * HOUR}, REPEAT=3, DAYS=24")
+    assert not zone.tick()
+    assert zone.shown("TIME") == [str(NOW + 20 * HOUR)]
+
+
+def test_an_old_action_that_becomes_a_series_does_not_run_at_once(zone):
+    zone.add("ACTION=reboot, TIME=+0")
+    zone.tick()
+    zone.known.now += 100 * HOUR
+    zone.change("REPEAT=3, DAYS=24")
+    assert zone.shown("TIME") == [str(NOW + 120 * HOUR)]
+
+
+def test_relative_times_count_from_now(zone):
     zone.known.now += HOUR
     zone.add("ACTION=reboot, TIME=+7200, WARNING=+60")
-    assert zone.shown("TIME") + zone.shown("WARNING") == [str(NOW + 7200), str(NOW + 60)]
+    assert zone.shown("TIME") + zone.shown("WARNING") == [str(NOW + 3 * HOUR), str(NOW + 3660)]
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from oned.api import listings
+from oned.api import listings, shown_parts
 from oned.api.long_answers import LongAnswers, is_short
 from oned.api.services import Services
 from oned.api.steps.authenticate import Authentication
@@ -86,7 +86,10 @@ class Execution:
 
         If a call with this key has already made its change, its stored answer is returned instead.
         """
-        method = receipts.once(request.method, request.receipt)
+        method = request.method
+        if request.parts:
+            method = shown_parts.only_for(method, request.parts)
+        method = receipts.once(method, request.receipt)
         check_session = partial(self._authentication.check_session, request)
         try:
             return await self._changes.carry_out(method, arguments, caller, check_session)

@@ -2,7 +2,7 @@
 
 import re
 
-from oned.api import xmlrpc
+from oned.api import shown_parts, xmlrpc
 from oned.api.steps.request import Envelope, Request, SystemRequest
 from oned.model.calls.registry import INTROSPECTION, MULTICALL, Method, Registry
 from oned.resources.accounts import receipts
@@ -11,7 +11,9 @@ from oned.transactions import slicing
 _STAND_INS = {MULTICALL: "one.system.version"}
 """A multicall has no session. That of its first call is checked as if for this method."""
 
-_WITH_RECEIPT = re.compile(rf"(ticket[.0-9a-f-]+)/({receipts.KEY})")
+_WITH_RECEIPT = re.compile(
+    rf"(ticket[.0-9a-f-]+)/({receipts.KEY})(?:/({shown_parts.FINGERPRINT}))?"
+)
 
 
 async def whole(envelope: Envelope, registry: Registry) -> Request | SystemRequest:
@@ -50,9 +52,10 @@ def _request(call: xmlrpc.MethodCall, method: Method, envelope: Envelope) -> Req
     """Build a ``Request``, separating the session from the other parameters.
 
     A console session of the form ``ticket/key`` is split into the ticket and the idempotency key.
+    ``/fingerprint`` may follow: see ``shown_parts``.
     """
     values = call.parameters
     session = values[0] if values and isinstance(values[0], str) else None
     if session and (match := _WITH_RECEIPT.fullmatch(session)):
-        return Request(call.name, method, match[1], values[1:], envelope, match[2])
+        return Request(call.name, method, match[1], values[1:], envelope, match[2], match[3] or "")
     return Request(call.name, method, session, values[1:], envelope)

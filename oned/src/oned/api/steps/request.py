@@ -43,6 +43,7 @@ class Request(Struct, frozen=True):
         session: the first parameter, if it is a string.
         parameters: the others.
         receipt: the idempotency key of a call from the console, or "".
+        parts: the fingerprint that the parts named by such a call must have, or "".
     """
 
     name: str
@@ -51,6 +52,7 @@ class Request(Struct, frozen=True):
     parameters: tuple[Value, ...]
     envelope: Envelope
     receipt: str = ""
+    parts: str = ""
 
     @property
     def needs_linearizable_read(self) -> bool:

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, ClassVar
 
+from oned.api.shown_parts import Owner
 from oned.base import time_zones
 from oned.console.forms.fields import Field, Refused, explain
 from oned.console.viewer import Viewer
@@ -93,6 +94,10 @@ class Form:
         self.item = item
         self.typed = typed
         self._seen = seen or {}
+
+    def owners(self) -> list[Owner]:
+        """Return the objects whose parts, such as disks, the call may name; by default none."""
+        return []
 
     async def load(self) -> None:
         """Hook for asynchronous reads, which runs before ``fields``. Does nothing by default."""

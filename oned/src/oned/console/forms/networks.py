@@ -12,6 +12,7 @@ from typing import Any
 
 from lxml import etree
 
+from oned.api.shown_parts import Owner
 from oned.console.forms import subnets
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
@@ -453,6 +454,9 @@ class RemoveRange(Form):
     NAME = "vn-remove-range"
     TITLE = "Remove range"
     WARNING = "No VM gets an address from this range any more."
+
+    def owners(self) -> list[Owner]:
+        return [("vn", self.id)]
 
     def call(self) -> ApiCall:
         """Build the call that removes the address range ``item``."""

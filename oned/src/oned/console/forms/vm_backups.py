@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from functools import cached_property
 
+from oned.api.shown_parts import Owner
 from oned.base import time_zones
 from oned.console import backup_facts
 from oned.console.backup_obstacles import Obstacles
@@ -137,6 +138,9 @@ class Restore(VmForm):
     SHOWS_RESULT = True
     EDITS = False
 
+    def owners(self) -> list[Owner]:
+        return [*super().owners(), ("image", self.item)]
+
     @cached_property
     def _image(self) -> Image:
         """The backup's image. Raises ``Failure`` unless the user may use it."""
@@ -166,11 +170,10 @@ class Restore(VmForm):
                 " template",
             )
         if len(chain := self._image.increments) > 1:
-            zone = time_zones.load(self.time_zone)
             options = [
                 Option(
                     str(increment.id),
-                    f"{datetime.fromtimestamp(increment.date, zone):%F %T %Z}",
+                    self._moment(increment.date),
                     f"#{increment.id}",
                 )
                 for increment in reversed(chain)
@@ -181,6 +184,19 @@ class Restore(VmForm):
             *map(Option, self._disks, self._disks.values(), strict=False),
         ]
         yield Field("DISK_ID", "Disks", is_required=True, options=disks)
+
+    def _moment(self, time: int) -> str:
+        """Format a Unix time in the user's time zone, with the zone's abbreviation."""
+        return f"{datetime.fromtimestamp(time, time_zones.load(self.time_zone)):%F %T %Z}"
+
+    def notes(self) -> list[str]:
+        """Return the time of the backup, unless a field asks for one of several."""
+        if "INCREMENT_ID" in self.asked:
+            return []
+        chain = self._image.increments
+        return [
+            f"The backup is of {self._moment(chain[0].date if chain else self._image.regtime)}."
+        ]
 
     def warning(self) -> str:
         """Return the warning that names the disks and firmware state that will be overwritten."""

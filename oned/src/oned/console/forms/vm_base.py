@@ -5,6 +5,7 @@ from functools import cached_property
 
 from lxml import etree
 
+from oned.api.shown_parts import Owner
 from oned.console.forms.base import Form
 from oned.console.forms.fields import Field, Option, declared, options_of
 from oned.console.viewer import Viewer
@@ -40,6 +41,9 @@ class VmForm(Form):
         Its encrypted attributes are not masked, so do not show them.
         """
         return self.viewer.call().load_authorized(Vm, self.id, Right.USE, lock=False)
+
+    def owners(self) -> list[Owner]:
+        return [("vm", self.id)]
 
     def device(self, name: str, *others: str) -> Vector:
         """Return the VM's disk or NIC that the form is about, whose ID is ``self.item``.

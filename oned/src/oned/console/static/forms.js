@@ -110,6 +110,8 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
   /** The promise of the refresh in flight, or null. */
   let refreshing = null;
   let isSlow = false;
+  /** The fingerprints of the disks, snapshots and other parts as the user first saw them. Another part may get the same ID. */
+  let parts = { ...described.parts, ...target.seen };
   /** Why the last refresh got no preview, or "". */
   let previewError = "";
   const isOpen = () => element.isConnected;
@@ -197,8 +199,9 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
   /** Request the preview of the present answers, and keep it unless they have changed meanwhile. */
   async function loadPreview() {
     const given = values(shown.fields.filter((it) => touched.has(it.name) && it.control !== "password"));
-    const question = { ...target, values: { ...target.values, ...given }, seen: Object.fromEntries(seen) };
+    const question = { ...target, values: { ...target.values, ...given }, seen: { ...parts, ...Object.fromEntries(seen) } };
     const answer = await describe(question, isOpen);
+    parts = { ...answer.parts, ...parts };
     // A field's value also follows the user's other answers, such as a quota's datastore. Asking with the former ones tells which it was.
     const moved = answer.fields.filter((it) => isStale(it) && !shown.fields.some((old) => old.name === it.name && isStale(old)));
     const former = moved.length ? (await describe(answered, isOpen)).fields : [];
@@ -259,7 +262,7 @@ function mount(target, described, { subject, ended, cancel, prepare }) {
     const prepared = prepare ? await prepare(waiting).catch((error) => void (refusal = { text: error.message })) : {};
     isSending = Boolean(prepared) && element.isConnected;
     if (!isSending) return waiting("");
-    const sent = { ...target, values: { ...given, ...prepared }, seen: { ...Object.fromEntries(seen), [RESULT]: shown.digest } };
+    const sent = { ...target, values: { ...given, ...prepared }, seen: { ...parts, ...Object.fromEntries(seen), [RESULT]: shown.digest } };
     const answer = await run(title(), sent, { waiting, isShown: () => element.isConnected });
     if (!answer.ok && answer.field in sent.seen) await refresh(); // It may have another value now.
     [isSending, status] = [false, ""];
@@ -279,7 +282,7 @@ const opening = new Set();
 
 /**
  * Show a form in a dialog; one with nothing to ask or to tell is carried out at once. The target is
- * { form, id, item, values, answerMs, announce }, where `announce` replaces the notice of the task.
+ * { form, id, item, values, seen, answerMs, announce }, where `announce` replaces the notice of the task.
  * Resolves to the answer, or to null if the dialog is closed first.
  */
 export async function openForm(target, { subject, done, prepare } = {}) {

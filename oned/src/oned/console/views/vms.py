@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterator
 
 from lxml import etree
 
-from oned.console import audience, messages
+from oned.console import audience, messages, seen_parts
 from oned.console.views import summaries, vm_keys, vm_parts
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
@@ -118,6 +118,7 @@ class VmView(_OfVm):
             **texts(shown, warnings=f"USER_TEMPLATE/{warnings.ATTRIBUTE}"),
             **texts(shown, context="TEMPLATE/CONTEXT/TARGET"),
             "actions": sorted(_offered(call, vm)),
+            "parts": seen_parts.describe(viewer, [("vm", oid)]),
             "keys": vm_keys.describe(call, vm),
             "users": audience.describe(call, vm) if may_manage else None,
             "only_forms": None if may_manage else _permitted_forms(call, vm),

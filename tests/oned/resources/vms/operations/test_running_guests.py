@@ -3,8 +3,10 @@
 import pytest
 
 from oned.model.calls.failures import Failure
+from oned.model.tables import orders
 from oned.model.vm_states import State
 from oned.resources.hosts import reports
+from oned.resources.reactions import results
 from tests.oned.resources.support.life_cycle import REPORT, SMALL, Cloud, drain
 
 DELETE_DB, DISABLED, OFFLINE = 5, 1, 2
@@ -18,9 +20,11 @@ STOPS = {
 
 def shutdown_order(cloud, name):
     cloud.admin(*STOPS[name])
-    while (work := cloud.order().order["work"])["action"] != "shutdown":
-        cloud.answer(work["action"])
-    return work
+    while True:
+        row = orders.OpenOrder.parse(orders.ROWS.find(cloud.known)[0].body)
+        if row.order["work"]["action"] == "shutdown":
+            return row.order["work"]
+        cloud.known.decide(results.finish, row, {"outcome": "done"})
 
 
 @pytest.mark.parametrize("name", STOPS)

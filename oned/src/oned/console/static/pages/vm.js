@@ -23,7 +23,7 @@ export const actionLabel = (action) => ({ ...MAIN_ACTIONS, ...POWER_LABELS, ...O
 
 /** A button for one of the forms of a VM, or of its `item`. The form says why it cannot work, if so. */
 export const vmButton = (vm, label, form, { item, values, subject = vm.name, ...options } = {}) =>
-  offersForm(vm, form) && formButton(label, { form: `vm-${form}`, id: vm.id, item, values }, { subject, ...options });
+  offersForm(vm, form) && formButton(label, { form: `vm-${form}`, id: vm.id, item, values, seen: vm.parts }, { subject, ...options });
 
 export const lacksScreen = (vm) => vm.screen !== "VNC";
 

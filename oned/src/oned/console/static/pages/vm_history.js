@@ -55,7 +55,7 @@ export const vmBackups = {
       Content: (it) => it.name && [it.disks.map((id) => deviceOf(main, id)).join(", "), it.points > 1 && muted(` · ${plural(it.points, "point")} in time`)],
       Size: by("size_mb", (it) => it.name && bytes(it.size_mb * MB)),
       Datastore: by("datastore"),
-      Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, subject: `${main.name} to ${moment(it.time)}`, label: `Restore the backup of ${moment(it.time)}` })),
+      Actions: (it) => it.name && h("div.buttons", vmButton(main, "Restore", "restore", { ...small, item: it.id, label: `Restore the backup of ${moment(it.time)}` })),
     };
     const scheduled = main.schedule.filter((it) => it.action === "backup");
     const times = scheduled.filter((action) => action.is_pending).map((action) => action.time);
