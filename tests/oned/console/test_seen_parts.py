@@ -15,7 +15,7 @@ OF_WHOLE_OBJECTS = {
     f"{noun}_id"
     for noun in (
         *("user", "group", "host", "cluster", "datastore", "image", "template", "secgroup"),
-        *("vmgroup", "marketplace"),
+        *("vmgroup", "marketplace", "app"),
     )
 }
 """The IDs that are never reused."""

@@ -4,9 +4,11 @@ from contextlib import closing
 
 import pytest
 
+from oned.api import shown_parts
 from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
+from tests.oned.resources.support.decisions import ALICE, new_call
 from tests.oned.resources.support.hotplug_zone import (
     DATA,
     DELETE,
@@ -207,3 +209,17 @@ def test_the_context_names_addresses_only_while_a_nic_is_static(empty):
     assert zone.shown(path) == ["10.0.0.10", "10.0.0.11"]
     zone.complete("detachnic", 1)
     assert zone.shown(path) == []
+
+
+def test_a_disk_that_takes_the_place_of_an_equal_one_has_another_fingerprint(empty):
+    def fingerprints():
+        return shown_parts.of(new_call(empty, ALICE), ("vm", 0))
+
+    empty.start()
+    first = fingerprints()
+    empty.complete("attach", SCRATCH)
+    (key,) = (before := fingerprints()).keys() - first.keys()
+    empty.complete("detach", key[1])
+    empty.complete("attach", SCRATCH)
+    assert {each for each, value in fingerprints().items() if value != before[each]} == {key}
+    assert fingerprints().items() >= first.items()

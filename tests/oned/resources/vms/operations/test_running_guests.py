@@ -3,7 +3,7 @@
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables import orders
+from oned.model.tables import levels, orders
 from oned.model.vm_states import State
 from oned.resources.hosts import reports
 from oned.resources.reactions import results
@@ -44,6 +44,13 @@ def test_a_terminate_forces_a_guest_off_whose_disks_are_deleted_anyway(known):
     cloud = Cloud(known)
     cloud.start(SMALL + "DISK=[TYPE=fs, SIZE=10]")
     assert "is_patient" not in shutdown_order(cloud, "terminate")
+
+
+def test_orders_keep_their_format_while_the_upgrade_can_be_rolled_back(known):
+    cloud = Cloud(known)
+    cloud.start()
+    known.write(levels.reached(levels.Level.MAINTENANCE))
+    assert "is_patient" not in shutdown_order(cloud, "poweroff")
 
 
 @pytest.mark.parametrize("is_disabled", [False, True])
