@@ -19,6 +19,8 @@ OF_WHOLE_OBJECTS = {
     )
 }
 """The IDs that are never reused."""
+HARMLESS = {("backupjob", "sched_id"), ("zone", "server_id")}
+"""A job's actions are all backups, with unique IDs. A server is only asked to lead."""
 
 
 def parts_named_by(form):
@@ -36,8 +38,7 @@ def test_every_form_that_names_a_part_shows_its_fingerprint():
     checked = set()
     for name, form in FORMS.items():
         owners = {noun for noun, _ in form(None, 0, 0, {}).owners()}
-        # A job's scheduled actions are all backups, and their IDs are never reused.
-        for noun, parameter in set(parts_named_by(form)) - {("backupjob", "sched_id")}:
+        for noun, parameter in set(parts_named_by(form)) - HARMLESS:
             if parameter == "increment_id":
                 assert "image" in owners, name
             else:

@@ -51,6 +51,7 @@ CASES = {
     "release": _local("create-on-hold", "release"),
     "deploy": _local("create-on-hold", "deploy"),
     "poweroff": _case("create", "poweroff"),
+    "poweroff-ignored": _local("create guest-ignores-shutdown", "poweroff"),
     "poweroff-hard": _case("create", "poweroff-hard"),
     "poweroff-then-hard": _local("create", "poweroff poweroff-hard"),
     "resume": _case("create poweroff-hard", "resume"),
