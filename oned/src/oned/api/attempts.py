@@ -2,13 +2,15 @@
 
 A leader that has transferred leadership still answers the calls that it has received, so a new
 leader alone is no reason to give up. A call is *abandoned* only if, in addition, it has not been
-sent yet, or the old leader's machine has stopped acknowledging TCP packets.
+sent yet, the old leader's machine has stopped acknowledging TCP packets, or the call can be
+repeated and the old leader stays silent for a moment, as a frozen one does.
 
 An ``Attempt`` tracks one HTTP request to a leader, and decides when to abandon it.
 """
 
 import asyncio
 import contextlib
+import math
 import socket
 import struct
 from collections.abc import AsyncIterator, Callable
@@ -25,6 +27,9 @@ LOOK_SECONDS = 0.025
 
 UNACKNOWLEDGED_SECONDS = 0.25
 """Added to the round trip, this is enough for TCP to repeat a lost packet."""
+
+GRACE_LOOKS = 8
+"""How many looks a replaced leader has to answer a call that can be repeated."""
 
 _KEEPALIVE = (
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
@@ -48,6 +53,7 @@ class Attempt:
     Args:
         is_replaced: returns True if another server is known to lead now.
         verify: called with the other end's certificate before anything is sent. It may raise.
+        is_repeatable: the call is a read, or has an idempotency key.
 
     Attributes:
         is_unsent: the call has not got a connection yet, so nothing has left this server.
@@ -55,8 +61,13 @@ class Attempt:
     """
 
     def __init__(
-        self, is_replaced: Callable[[], bool], verify: Callable[[Any], object] | None = None
+        self,
+        is_replaced: Callable[[], bool],
+        verify: Callable[[Any], object] | None = None,
+        *,
+        is_repeatable: bool = False,
     ) -> None:
+        self._looks_left = GRACE_LOOKS if is_repeatable else math.inf
         self.verify = verify
         self.is_unsent = False
         self.is_abandoned = False
@@ -99,11 +110,14 @@ class Attempt:
                 _current.reset(token)
 
     def _is_dead(self, age: float) -> bool:
-        """Abort the connection and return True if TCP acknowledgements are overdue.
+        """Return True if the grace is over, or after an abort for overdue TCP acknowledgements.
 
         Otherwise return False, and start keepalive probes if the connection is open and its TCP
         state can be read. ``age`` is the time since the attempt began, in seconds.
         """
+        self._looks_left -= 1
+        if self._looks_left < 0:
+            return True
         if self.transport is None or self.transport.is_closing():
             return False
         connection = self.transport.get_extra_info("socket")

@@ -19,14 +19,18 @@ from oned.api.steps.execute import Execution
 from oned.api.steps.request import Envelope, Request, Response, SystemRequest
 from oned.api.steps.route import Routing
 from oned.api.steps.system import SystemMethods
-from oned.base.errors import NotLeader
-from oned.model.calls.failures import Failure
+from oned.base.errors import NotLeader, OutcomeUnknown
+from oned.model.access.callers import Caller
+from oned.model.calls.failures import Code, Failure, FailureKind, Leaderless
 from oned.model.calls.registry import Registry, Where
 from oned.model.calls.values import Fault
 from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
 
 _UNWATCHED = nullcontext()
+_UNCHECKED = "unchecked sessions"
+"""Such calls share one user's connections, since anyone can send them."""
+
 _NEWLINE_CHUNK = b"1\r\n\n\r\n"
 
 
@@ -38,6 +42,7 @@ class Dispatcher:
         self.leader = Leader(services, forwarder)
         self._registry = registry
         self._disconnects = services.disconnects
+        self._leads = services.database.leads
         self._now = services.sources.now
         self._system = SystemMethods(registry, services.turns, self.answer)
         self._authentication = Authentication(services)
@@ -47,7 +52,10 @@ class Dispatcher:
         self._answering = Answering(services)
 
     async def answer(self, envelope: Envelope) -> Response:
-        """Parse, authenticate, route, execute and answer one call. Errors become responses."""
+        """Parse, authenticate, route, execute and answer one call. Errors become responses.
+
+        A call that a change of the leader interrupts is held, and begins again.
+        """
         started = self._now()
         request = None
         caller = None
@@ -56,34 +64,55 @@ class Dispatcher:
             if isinstance(request, SystemRequest):  # It has no session, and runs on any server.
                 return self._answering.success(request, self._system.execute(request), started)
 
-            try:
-                caller, tables = await self._authentication.authenticate(request)
-            except LacksKey:
-                if (answer := await self._routing.forward_unchecked(request)) is None:
-                    raise
-                return self._answering.success(request, answer, started)
-            self._in_progress.add(caller)
-            try:
-                if request.method.writes and tables is Tables.LEADING:
-                    response = await self._execution.execute(request, caller)
-                else:
-                    with self._watch_client(request):
-                        forwarded = await self._routing.route(request, caller, tables)
-                        if forwarded is None:
-                            response = await self._execution.execute(request, caller)
-                        else:
-                            response = forwarded
-            except (NotLeader, PassToNewLeader) as reason:
-                response = await self._routing.forward_to_successor(request, reason)
-            except Failure as failure:
-                if request.method.where is Where.ANYWHERE:
-                    tables.qualify(failure)
-                raise
-            finally:
-                self._in_progress.remove(caller)
+            while True:
+                tables = Tables.UNASKED
+                try:
+                    try:
+                        caller, tables = await self._authentication.authenticate(request)
+                        self._in_progress.add(caller)
+                        try:
+                            if request.method.writes and tables is Tables.LEADING:
+                                response = await self._execution.execute(request, caller)
+                            else:
+                                response = await self._pass_on_or_execute(request, caller, tables)
+                        finally:
+                            self._in_progress.remove(caller)
+                    except Failure as failure:
+                        response = await self._recover(request, failure, tables)
+                    break
+                except (Leaderless, NotLeader, OutcomeUnknown, PassToNewLeader) as reason:
+                    await self._routing.hold(request, reason)
         except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 - the root of a call
             return self._answering.error(request, error, started, caller)
         return self._answering.success(request, response, started)
+
+    async def _pass_on_or_execute(
+        self, request: Request, caller: Caller, tables: Tables
+    ) -> Response:
+        """Return the leader's response if the call must go there, and otherwise run it here."""
+        with self._watch_client(request):
+            forwarded = await self._routing.route(request, caller, tables)
+            if forwarded is None:
+                return await self._execution.execute(request, caller)
+            return forwarded
+
+    async def _recover(self, request: Request, failure: Failure, tables: Tables) -> bytes:
+        """Return the true answer to a call that has failed here, or raise the failure.
+
+        The leader can check a session for which this server lacks the key. And a repeated write
+        may have ended its own session.
+        """
+        if isinstance(failure, LacksKey) and self._routing.may_forward_unchecked(request):
+            return await self._routing.forward(request, _UNCHECKED)
+        if failure.code is Code.AUTHENTICATION and request.key:
+            if (response := self._execution.answer_after_logout(request)) is not None:
+                return response
+        if request.method.where is Where.ANYWHERE:
+            tables.qualify(failure)
+        elif failure.code is Code.AUTHENTICATION and failure.kind is FailureKind.TRANSIENT:
+            if not (self.leader.followed() or self._leads()):  # The next leader may know the user.
+                raise Leaderless(failure)
+        raise failure
 
     def _watch_client(self, request: Request) -> AbstractContextManager[object]:
         """Return a context manager that cancels a read-only call if its client disconnects.

@@ -1,7 +1,6 @@
 """Forwards calls to the leader, with the caller's own session.
 
-A call that was sent is never retried, since it may have run even if its answer is lost. The caller
-is told that the outcome is unknown.
+Each call is sent once here. ``oned.api.steps.route`` decides whether to repeat it.
 """
 
 import asyncio
@@ -19,11 +18,12 @@ from oned.api.attempts import Attempt, Connector
 from oned.api.clients import CLIENT_HEADER
 from oned.base.errors import PeerError
 from oned.model.calls import replies
-from oned.model.calls.failures import Code, Failure, FailureKind, lost, transient
+from oned.model.calls.failures import Code, Failure, FailureKind, Leaderless, lost, transient
 from oned.model.calls.values import with_warnings
 from oned.net import descriptors
 from oned.net.api_certificates import MEMBER_NAME
 from oned.net.resolver import ServerResolver
+from oned.resources.accounts import receipts
 from oned.template import warnings
 from oned.transactions.keyed_semaphores import KeyedSemaphores
 
@@ -86,10 +86,6 @@ _PROXY_SECONDS = 60.0
 _OK = 200
 
 _UNREACHABLE = "Cannot process request, the leader cannot be reached"
-
-
-class Unsent(Failure):
-    """Another server became the leader before the call was sent, so it may go there instead."""
 
 
 class _Unverified(Failure):
@@ -200,7 +196,9 @@ class Forwarder:
         linearizable: bool = False,
         is_slow: bool = False,
         is_replaced: Callable[[], bool] = lambda: False,
+        is_repeatable: bool = False,
         client: str = "",
+        key: str = "",
     ) -> bytes:
         """Send a call to ``endpoint``, and return the response unchanged.
 
@@ -212,29 +210,34 @@ class Forwarder:
             linearizable: whether the caller requires a linearizable read.
             is_slow: whether to use the longer ``SLOW_TIMEOUT_SECONDS``.
             is_replaced: returns True once another server leads, which ends the wait for a dead one.
+            is_repeatable: it also ends the wait for a frozen one.
             client: the client's signed address, from ``Clients.vouch``.
+            key: the call's idempotency key.
 
         Raises:
-            Unsent: the leader was replaced while the call waited for a connection.
-            Failure: there is no answer. Its kind says whether a write may have run.
+            Leaderless: there is no answer. Its kind says whether a write may have run.
+            Failure: the other end is not the member.
         """
         headers = {"Content-Type": "text/xml", HOPS_HEADER: str(hops + 1)}
         if linearizable:
             headers[CONSISTENCY_HEADER] = LINEARIZABLE
         if client:
             headers[CLIENT_HEADER] = client
+        if key:
+            headers[receipts.HEADER] = f'"{key}"'
+        attempt = partial(Attempt, is_replaced, is_repeatable=is_repeatable)
         timeout = self._slow_timeout if is_slow else self._timeout
         post = partial(self._post, writes=writes, data=body, headers=headers, timeout=timeout)
         route = self.route(endpoint)
         if route is None or (route.may_be_proxy and endpoint in self._proxies):
-            return await post(endpoint, Attempt(is_replaced))
+            return await post(endpoint, attempt())
         try:
-            attempt = Attempt(is_replaced, route.verify)
-            return await post(route.url, attempt, ssl=route.context, server_hostname=MEMBER_NAME)
+            verified = attempt(route.verify)
+            return await post(route.url, verified, ssl=route.context, server_hostname=MEMBER_NAME)
         except _Unverified:
             if not route.may_be_proxy:
                 raise
-        answer = await post(route.url, Attempt(is_replaced))
+        answer = await post(route.url, attempt())
         self._proxies[endpoint] = None
         return answer
 
@@ -248,11 +251,11 @@ class Forwarder:
             ):
                 if response.status == _OK:
                     return _with_headers(await response.read(), response)
+                cause = f"the leader answered HTTP {response.status}"
                 if NOT_RUN_HEADER in response.headers:
-                    raise transient(
-                        f"Cannot process request, the leader answered HTTP {response.status}"
-                    )
-                raise lost(f"the leader answered HTTP {response.status}", writes=writes)
+                    failure = transient(f"Cannot process request, {cause}")
+                else:
+                    failure = lost(cause, writes=writes)
         except (PeerError, aiohttp.ClientSSLError) as error:
             raise _Unverified(
                 Code.INTERNAL, _unreachable(error), kind=FailureKind.TRANSIENT
@@ -263,14 +266,15 @@ class Forwarder:
             aiohttp.InvalidURL,
         ) as error:
             # No connection: the call cannot have reached the leader.
-            cls = Unsent if attempt.is_abandoned else Failure
-            raise cls(Code.INTERNAL, _unreachable(error), kind=FailureKind.TRANSIENT) from None
+            failure = transient(_unreachable(error))
         except TimeoutError:
             if attempt.is_abandoned and attempt.is_unsent:
-                raise Unsent(Code.INTERNAL, _UNREACHABLE, kind=FailureKind.TRANSIENT) from None
-            raise lost("the leader did not answer in time", writes=writes) from None
+                failure = transient(_UNREACHABLE)
+            else:
+                failure = lost("the leader did not answer in time", writes=writes)
         except aiohttp.ClientError:
-            raise lost("the connection to the leader was lost", writes=writes) from None
+            failure = lost("the connection to the leader was lost", writes=writes)
+        raise Leaderless(failure)
 
 
 def _unreachable(error: Exception) -> str:

@@ -19,9 +19,6 @@ from oned.transactions.database import ReplicatedDatabase
 GRACE_SECONDS = 1.0
 """How long reads wait for a leader after a start or during an election, once for each outage."""
 
-LEADERLESS_SECONDS = 0.5
-"""How long a call that needs a leader waits for one. A leadership transfer takes less."""
-
 REMOVED = (
     "Cannot process request, this server was removed from its zone. Use another server, or add this"
     " one again with 'onezone server-add'"
@@ -63,15 +60,6 @@ class Freshness:
         self._now = now
         self._outage: tuple[int, int] | None = None
         self._grace_until = 0.0
-
-    async def wait_for_election(self) -> None:
-        """Wait briefly while an election is in progress or a new leader is not ready."""
-        deadline = self._now() + LEADERLESS_SECONDS
-        while (  # noqa: ASYNC110 - the database has no event for this
-            _is_undecided(status := self._database.status())
-            and self._now() < deadline + status.disk_delay
-        ):
-            await asyncio.sleep(_POLL_SECONDS)
 
     async def confirm(self, *, awaits_leader: bool = False) -> Tables:
         """Try to catch up with the leader, and return how current this server's tables are.
@@ -119,10 +107,3 @@ class Freshness:
 def _has_leader(status: RaftStatus) -> bool:
     """Return True if the server is a follower with a known leader."""
     return status.role is Role.FOLLOWER and status.leader_id != NO_SERVER
-
-
-def _is_undecided(status: RaftStatus) -> bool:
-    """Return True if the server is a candidate, or leads but is not yet ready to serve."""
-    return status.role is Role.CANDIDATE or (
-        status.role is not Role.FOLLOWER and not status.serving
-    )

@@ -34,6 +34,7 @@ from oned.model.calls.replies import failed, failure_headers, headers_of
 from oned.model.calls.values import Fault, FaultCode
 from oned.net.disconnects import Connection
 from oned.net.protocols import Refusal
+from oned.resources.accounts import receipts
 from oned.transactions.fair_scheduling import Work, pause
 
 BODY_MAX = 2 * 2**20
@@ -133,7 +134,7 @@ class HttpCalls:
         address = self._clients.behind(connection.address, connection.forwarded_for)
         work = Work(turns.account(address), address=address)
         try:
-            envelope = Envelope(body, work, connection=connection)
+            envelope = Envelope(body, work, connection=connection, key=connection.key)
             answer = await turns.run(work, self._dispatcher.answer(envelope))
             if not isinstance(answer, bytes):
                 with closing(answer):
@@ -216,6 +217,7 @@ class HttpCalls:
                 connection=protocol,
                 is_chunked=request.version >= HttpVersion11,
                 is_vouched=bool(self._clients.vouched(request)),
+                key=", ".join(keys) if (keys := headers.getall(receipts.HEADER, ())) else None,
             )
             answer = await self._dispatcher.answer(envelope)
             if not isinstance(answer, bytes):

@@ -1,34 +1,37 @@
-"""Finds the Raft leader, and passes requests to it.
+"""Finds the Raft leader, waits for the next one, and runs procedures on it.
 
-A request is either a client's XML-RPC call or a *procedure*, a typed call between the zone's
-servers (see ``oned.api.peer_calls``). A server's *endpoint* is its XML-RPC URL.
+A *procedure* is a typed call between the zone's servers (see ``oned.api.peer_calls``). A server's
+*endpoint* is its XML-RPC URL.
 """
 
 import asyncio
 from contextlib import AsyncExitStack
 from typing import NoReturn
 
-from oned.api.forwarding import Forwarder, Unsent
+from oned.api.forwarding import Forwarder
 from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
 from oned.api.services import Services
 from oned.base import background
+from oned.base.constants import HOLD_SECONDS
 from oned.model.calls.failures import NO_LEADER, Failure, transient
 from oned.raft.types import NO_SERVER, Member, Role
 
 _POLL_SECONDS = 0.02
 _WAIT_SECONDS = 1.0
+_AGAIN_SECONDS = 0.1
 _SLOW_DISKS_SECONDS = 1.5
 """The disk delay from which every call gets the long timeout, as it may queue behind others."""
 
 
 class Leader:
-    """Finds the current leader, and sends it client calls and peer procedures."""
+    """Finds the current leader, and sends it peer procedures."""
 
     def __init__(self, services: Services, forwarder: Forwarder) -> None:
         self._database = services.database
         self._now = services.sources.now
         self._forwarder = forwarder
-        self._clients = services.clients
+        self._outage = (-1, -1)
+        self._outage_ends = 0.0
         self.peer_calls = services.peer_calls
 
     def followed(self) -> Member | None:
@@ -38,19 +41,43 @@ class Leader:
             return self._database.configuration().get(status.leader_id)
         return None
 
-    async def endpoint(self, wait: float) -> str | None:
-        """Wait up to ``wait`` seconds for another server to lead. Return its endpoint, or None.
+    @property
+    def is_slow(self) -> bool:
+        """Whether the disks are so slow that every call needs the long timeout."""
+        return self._database.status().disk_delay >= _SLOW_DISKS_SECONDS
+
+    def reign(self) -> tuple[int, int]:
+        """Return the current term, and the ID of its leader."""
+        status = self._database.status()
+        return status.term, status.leader_id
+
+    async def wait(self, deadline: float, *, patience: float = _AGAIN_SECONDS) -> bool:
+        """Wait for a new leader, or ``patience`` seconds for the present one. False on a timeout.
 
         Slow disks prolong the wait, as they prolong an election.
         """
-        deadline = self._now() + wait
-        while True:
-            if (leader := self.followed()) is not None:
-                return leader.endpoint
-            if self._now() >= deadline + (self._database.status().disk_delay if wait else 0.0):
-                return None
-            # The database has no event for this; it happens once per leadership transfer.
-            await asyncio.sleep(_POLL_SECONDS)
+        database = self._database
+        failed = self.reign()
+        again = self._now() + patience
+        while self._now() < deadline + database.status().disk_delay and not database.is_removed:
+            await asyncio.sleep(_POLL_SECONDS)  # The database has no event for this.
+            if database.leads() or self.followed():
+                self._outage = (-1, -1)
+                if self.reign() != failed or self._now() >= again:
+                    return True
+        return False
+
+    def hold_until(self) -> float:
+        """Return the deadline for a call that begins to wait for a leader now.
+
+        The calls of one outage share it, so that a zone without a quorum soon refuses at once.
+        """
+        status = self._database.status()
+        if self._database.leads() or self.followed():
+            return self._now() + HOLD_SECONDS
+        if (outage := (status.term, status.applied_index)) != self._outage:
+            self._outage, self._outage_ends = outage, self._now() + HOLD_SECONDS
+        return self._outage_ends
 
     async def call[Request, Reply](
         self,
@@ -95,7 +122,7 @@ class Leader:
 
     async def _fail_when_replaced(self, leader: Member) -> NoReturn:
         """Wait until another server leads instead of ``leader``, and raise ``PeerFailure``."""
-        while self._database.status().leader_id in (leader.server_id, NO_SERVER):  # noqa: ASYNC110
+        while not self.is_replaced(leader):  # noqa: ASYNC110
             await asyncio.sleep(_POLL_SECONDS)
         raise PeerFailure(Cause.UNAVAILABLE, transient(NO_LEADER))
 
@@ -129,60 +156,11 @@ class Leader:
             destination = Destination(
                 leader,
                 database.term,
-                is_replaced=lambda: self._successor(leader.endpoint) is not None,
-                is_slow=database.status().disk_delay >= _SLOW_DISKS_SECONDS,
+                is_replaced=lambda: self.is_replaced(leader),
+                is_slow=self.is_slow,
             )
             return await self.peer_calls.call(destination, procedure, request, address)
 
-    async def forward(
-        self,
-        endpoint: str,
-        body: bytes,
-        *,
-        hops: int,
-        writes: bool,
-        linearizable: bool = False,
-        is_slow: bool = False,
-        address: str = "",
-    ) -> bytes:
-        """Forward a client's call to the leader at ``endpoint``, and return the response.
-
-        If another server becomes the leader before the request is sent, the request goes there
-        instead, even if that is this server. A request that was sent is never repeated.
-
-        Args:
-            endpoint: the leader's XML-RPC URL.
-            body: the encoded call.
-            hops: how often the call was forwarded before.
-            writes: whether the call can change anything.
-            linearizable: whether the client requires a linearizable read.
-            is_slow: whether the call needs the long timeout.
-            address: the client's IP address.
-
-        Raises:
-            Failure: there is no answer, for example because the leader died and was replaced. The
-                failure's kind says whether a write may have run.
-        """
-
-        async def send(to: str) -> bytes:
-            """Forward the call to the endpoint ``to``, and return the response."""
-            return await self._forwarder.forward(
-                to,
-                body,
-                hops=hops,
-                writes=writes,
-                linearizable=linearizable,
-                is_slow=is_slow or self._database.status().disk_delay >= _SLOW_DISKS_SECONDS,
-                is_replaced=lambda: self._successor(to) is not None,
-                client=self._clients.vouch(address),
-            )
-
-        try:
-            return await send(endpoint)
-        except Unsent:
-            return await send(self._successor(endpoint) or endpoint)
-
-    def _successor(self, endpoint: str) -> str | None:
-        """Return the current leader's endpoint, or None if it is unknown or still ``endpoint``."""
-        member = self._database.configuration().get(self._database.status().leader_id)
-        return None if member is None or member.endpoint == endpoint else member.endpoint
+    def is_replaced(self, leader: Member) -> bool:
+        """Return True if another server than ``leader`` is known to lead now."""
+        return self._database.status().leader_id not in (leader.server_id, NO_SERVER)

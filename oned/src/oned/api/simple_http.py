@@ -31,6 +31,9 @@ _HEADER = re.compile(
     rb"(?:host: [a-z0-9.:\[\]-]+|content-length: [0-9]{1,6}|connection: (?:keep-alive|close)"
     rb"|(?:accept|accept-encoding|content-type|user-agent|x-forwarded-for): [!-~][ -~]*)"
 )
+_KEY = re.compile(rb"\r\nIdempotency-Key: ([!-~]+)(?=\r\n|\Z)")
+"""It is cut from the head before that is parsed, since it differs each time."""
+
 _FAILED = b"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 
 _log = structlog.get_logger()
@@ -68,6 +71,7 @@ class SimpleConnection(asyncio.Protocol):
     Attributes:
         address: of the connection's other end.
         forwarded_for: the current request's ``X-Forwarded-For``.
+        key: its ``Idempotency-Key``, if it has one.
         stays_open: if not, the connection is closed after the current response.
     """
 
@@ -87,6 +91,7 @@ class SimpleConnection(asyncio.Protocol):
         """
         self.handler = handler
         self.address = self.forwarded_for = ""
+        self.key: str | None = None
         self.stays_open = True
         self._answer = answer
         self._connections = connections
@@ -173,7 +178,12 @@ class SimpleConnection(asyncio.Protocol):
         """
         unread = self._unread
         end = unread.find(b"\r\n\r\n", 0, HEAD_MAX)
-        parsed_head = read_head(unread[:end]) if end > 0 else None
+        text = unread[:end]
+        self.key = None
+        if b"Idempotency-Key" in text and (key := _KEY.search(text)):
+            self.key = key[1].decode()
+            text = text[: key.start()] + text[key.end() :]
+        parsed_head = read_head(text) if end > 0 else None
         if parsed_head is None or parsed_head[0] > self._body_max:
             self._pass_on()
             return

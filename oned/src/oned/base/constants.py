@@ -35,6 +35,9 @@ TUNNEL_ERROR_HEADER = "X-One-Error"
 LEVEL = "ONED_LEVEL"
 """The row of ``system_attributes`` with the zone's level: see ``oned.model.tables.levels``."""
 
+HOLD_SECONDS = 10.0
+"""How long a server holds a call while the zone has no leader to answer it."""
+
 FLOOR = 8
 """The zone level that every zone has before it serves. No feature asks for it, or a lower one."""
 

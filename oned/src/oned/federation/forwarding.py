@@ -1,8 +1,8 @@
 """Forwards a slave zone's writes of shared rows, such as users, to the federation's master.
 
-The client gets its answer once the change has been replicated back. A call is sent again only if
-the reply says that it did not run. If the master cannot take a call that only revokes access, this
-zone stores it as a denial, which takes effect here and is delivered later.
+The client gets its answer once the change has been replicated back. A call has an idempotency key,
+and is sent again while the master elects a leader. If the master cannot take a call that only
+revokes access, this zone stores it as a denial, which takes effect here and is delivered later.
 """
 
 import asyncio
@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from oned.base.constants import HOLD_SECONDS
 from oned.base.errors import NotLeader, OutcomeUnknown, ProposalError
 from oned.federation.denials import Denials
 from oned.federation.master import Master
@@ -35,7 +36,7 @@ from oned.model.calls.values import Warned, with_warnings
 from oned.model.federation import log, membership
 from oned.model.federation.membership import Epoch
 from oned.model.federation.messages import Done, Failed, Forward, LinkError, OtherEpoch, Reply
-from oned.resources.accounts import revocations
+from oned.resources.accounts import receipts, revocations
 from oned.resources.federation import denials, secrets, status
 from oned.transactions.keyed_semaphores import KeyedSemaphores
 
@@ -52,10 +53,18 @@ CALLS_MAX = 64
 CALLS_EACH = 16
 """The same limit for one user who is not an administrator."""
 
+ELECTION_SECONDS = 3.0
+"""How long after its last contact the master is expected back. Later calls fail at once."""
+
 _ATTEMPTS = 3
+_AGAIN_SECONDS = 0.1
 _LATE = "The master zone has made the change, but this zone does not show it yet."
 _MISSING = (Code.NO_EXISTS, Code.RPC_API)
 _HOLD_SECONDS_MAX = 5.0
+
+
+class _Unreachable(Failure):
+    """The master has not answered. The kind says whether it may have run the call."""
 
 
 class _MasterDisabled(Failure):
@@ -85,7 +94,11 @@ class Forwarding:
         self._by_user = KeyedSemaphores(CALLS_EACH)
 
     async def forward(
-        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
+        self,
+        method: Method,
+        arguments: list[Any],
+        authenticate: Callable[[], Caller],
+        once: receipts.Once | None,
     ) -> bytes | None:
         """Have the master run a call, and return the response; None if it must run here.
 
@@ -95,12 +108,49 @@ class Forwarding:
             Failure: the call failed. Its kind says whether it may have run.
             NotLeader: it was not sent.
         """
+        services = self._services
+        key = once.key if once else receipts.dated(services.now(), services.sources.token(8))
         is_denial = denials.is_denial(method.name, arguments)
-        forward = self._revoke if is_denial else self._forward
-        return await forward(method, arguments, authenticate)
+        forward = self._revoke if is_denial else self._hold
+        return await forward(method, arguments, authenticate, key)
+
+    async def _hold(
+        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller], key: str
+    ) -> bytes | None:
+        """Do what ``_forward`` does, and repeat it while the master may be electing a leader.
+
+        A call that may have run is repeated only at the same master, which has its receipt.
+        """
+        services = self._services
+        now = services.sources.now
+        first = services.membership.epoch
+        unknown = None
+        deadline = None
+        caller = authenticate()
+        while True:
+            try:
+                # The first attempt may have ended the session. The master checks the user.
+                check = (lambda: caller) if unknown else authenticate
+                return await self._forward(method, arguments, check, key)
+            except (_Unreachable, NotLeader) as failure:
+                if isinstance(failure, NotLeader):
+                    raise unknown or failure from None
+                if failure.kind is FailureKind.UNKNOWN and not unknown:
+                    unknown, deadline = failure, now() + HOLD_SECONDS
+                since = self._slave.failed_since if self._slave.error else now()
+                deadline = deadline or since + ELECTION_SECONDS
+                await asyncio.sleep(_AGAIN_SECONDS)
+                epoch = services.membership.epoch
+                has_receipts = epoch and first and first.level >= membership.SAFE_DEFAULTS
+                if now() >= deadline or (unknown and not (has_receipts and epoch == first)):
+                    raise unknown or failure from None
+            except Failure as failure:
+                if unknown and failure.kind is FailureKind.TRANSIENT:
+                    raise unknown from None
+                raise
 
     async def _revoke(
-        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
+        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller], key: str
     ) -> bytes | None:
         """Forward a call that revokes access. Return the response, or None if it must run here.
 
@@ -112,7 +162,7 @@ class Forwarding:
         stamp = changes.read(revocations.new_stamp)
         local = replace(method, handler=partial(method.handler, prepared=stamp), at_master=False)
         try:
-            response = await self._forward(method, arguments, authenticate, stamp)
+            response = await self._forward(method, arguments, authenticate, key, stamp)
         except Failure as failure:
             is_refused = failure.kind is FailureKind.REFUSED
             if (is_refused and not isinstance(failure, _MasterDisabled)) or not self._may_deny():
@@ -143,6 +193,7 @@ class Forwarding:
         method: Method,
         arguments: list[Any],
         authenticate: Callable[[], Caller],
+        key: str,
         stamp: str = "",
     ) -> bytes | None:
         """Send a call to the master and return its response, or None if this zone is no slave.
@@ -159,7 +210,9 @@ class Forwarding:
                     return None
                 await self._deliver_denials(epoch, method, arguments)
                 prepared = stamp or await self._prepare(method, arguments, authenticate)
-                reply = await self._send(epoch, method, arguments, authenticate(), prepared)
+                reply = await self._send(
+                    epoch, method, arguments, authenticate(), prepared, key=key
+                )
             match reply:
                 case Done():
                     return await self._answer(reply)
@@ -283,7 +336,14 @@ class Forwarding:
         return answers[-1]
 
     async def _send(
-        self, epoch: Epoch, method: Method, arguments: list[Any], caller: Caller, prepared: str
+        self,
+        epoch: Epoch,
+        method: Method,
+        arguments: list[Any],
+        caller: Caller,
+        prepared: str,
+        *,
+        key: str,
     ) -> Reply:
         """Send a call to the master once, with its secrets decrypted, and return the reply.
 
@@ -301,12 +361,14 @@ class Forwarding:
             caller=caller,
             secrets=self._peers.changes.read(secrets.in_texts, texts),
             prepared=prepared,
+            key=key if epoch.level >= membership.SAFE_DEFAULTS else "",
         )
         try:
             return await self._peers.call(epoch.master, request, ANSWER_SECONDS)
         except LinkError as error:
             if error.may_have_run:
-                raise lost(f"the master zone did not answer ({error})", writes=True) from None
+                text = lost(f"the master zone did not answer ({error})", writes=True).text
+                raise _Unreachable(Code.INTERNAL, text, kind=FailureKind.UNKNOWN) from None
             raise _unavailable(epoch, str(error)) from None
 
     async def _answer(self, done: Done) -> bytes:
@@ -331,7 +393,9 @@ class Forwarding:
 
 def _unavailable(epoch: Epoch, reason: str) -> Failure:
     """Build the transient failure for a call that did not run for lack of the master."""
-    return transient(
+    return _Unreachable(
+        Code.INTERNAL,
         f"Nothing was changed: this call needs the master of the federation, zone"
-        f" {epoch.master.zone_id}, which is unavailable: {reason}"
+        f" {epoch.master.zone_id}, which is unavailable: {reason}",
+        kind=FailureKind.TRANSIENT,
     )

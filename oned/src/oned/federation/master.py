@@ -48,6 +48,7 @@ from oned.model.federation.messages import (
 )
 from oned.model.federation.scopes import Deleted
 from oned.resources.accounts import directory_users, provider_users
+from oned.resources.accounts.receipts import Once
 from oned.resources.apps import jobs
 from oned.resources.catalogue import all_methods
 from oned.resources.federation import (
@@ -286,6 +287,7 @@ class Master:
         method = self._method(request.method)
         services.check_level(method)
         arguments = method.bind(request.arguments)
+        once = Once(request.key, method.name, arguments) if request.key else None
         if method.prepare:
             method = replace(method, handler=partial(method.handler, prepared=request.prepared))
         reseal = self._changes.read(secrets.resealing, request.secrets)
@@ -302,7 +304,9 @@ class Master:
                 return SERVER
             return serving.caller_now(services.database.reader, request.caller, zone_id)
 
-        response = await self._changes.carry_out(method, arguments, authenticate(), authenticate)
+        call = method, arguments, authenticate(), authenticate
+        changes = self._changes
+        response = await (changes.carry_out_once(*call, once) if once else changes.carry_out(*call))
         return Done(
             epoch=request.epoch,
             head=status.sequence(services.database.reader),

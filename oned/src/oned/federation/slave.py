@@ -31,6 +31,7 @@ class Slave:
     Attributes:
         error: why the last pull failed; empty if it did not.
         failures: counts the pulls that failed.
+        failed_since: when the first of consecutive pulls failed.
         master_head: the master's last record, as of ``heard_at``.
     """
 
@@ -40,6 +41,7 @@ class Slave:
         self._services = peers.services
         self.error = ""
         self.failures = 0
+        self.failed_since = 0.0
         self.master_head: int | None = None
         self.heard_at: float | None = None
         self._has_caught_up = self._is_needed = False
@@ -94,6 +96,7 @@ class Slave:
         Only the first of consecutive failures is logged.
         """
         if not self.error:
+            self.failed_since = self._services.sources.now()
             _log.warning("this zone cannot follow its master", reason=reason)
         self.error = reason
         self._has_caught_up = False

@@ -1,7 +1,7 @@
 """Tracks proposals until their outcome is known.
 
 An entry that is in the log when leadership is lost is undecided. It succeeds if it is applied after
-all, and fails if another entry is applied at its index.
+all, and fails if an entry of a later term is applied at or before its index.
 """
 
 import asyncio
@@ -11,6 +11,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
+from oned.base.constants import HOLD_SECONDS
 from oned.base.errors import (
     Busy,
     MembershipPending,
@@ -31,11 +32,8 @@ GATHER_ENTRIES = 48
 GATHER_SECONDS = 0.05
 """Limits on holding back a batch that is still growing. A batch costs as much as ten calls."""
 
-FATE_SECONDS = 3.0
-"""How long a caller waits for the outcome of a change after leadership is lost.
-
-An election is shorter, and clients' timeouts are longer. After this, the outcome is unknown.
-"""
+FATE_SECONDS = HOLD_SECONDS
+"""How long a caller waits for the outcome of a change after leadership is lost."""
 
 
 class Propose(Protocol):
@@ -199,7 +197,8 @@ class PendingProposals:
 
         If the applied entry has the proposal's term, it is that proposal, which succeeds unless it
         is in ``rejected``. Otherwise the proposal fails with ``NotLeader``, or with
-        ``OutcomeUnknown`` if the entry was already purged.
+        ``OutcomeUnknown`` if the entry was already purged. Proposals at later indexes fail if
+        their term is over, since no log continues with a lower term.
         """
         for index in [i for i in self._undecided if first <= i <= last]:
             term = term_at(index)
@@ -210,6 +209,11 @@ class PendingProposals:
                     proposal.refuse(OutcomeUnknown("leadership was lost, and the log purged"))
                 else:
                     proposal.refuse(NotLeader("leadership was lost before this was made"))
+        latest = term_at(last) or 0
+        for waiting in self._undecided.values():
+            for proposal in waiting:
+                if proposal.term < latest:
+                    proposal.refuse(NotLeader("a later leader lacks this change"))
 
     def fail(self, in_flight: ProposalError) -> None:
         """After losing leadership, refuse queued proposals and mark those in the log undecided.

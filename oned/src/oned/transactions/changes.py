@@ -41,6 +41,7 @@ from oned.model.tables.entry import Change
 from oned.model.tables.orders import Target
 from oned.model.tables.rows import Key
 from oned.raft.types import Term
+from oned.resources.accounts.receipts import AlreadyDone, Once
 from oned.resources.federation import shared
 from oned.resources.hooks import shared_calls
 from oned.resources.hooks.call_events import CallEvent, Request
@@ -50,8 +51,10 @@ from oned.resources.zone.standby.following import apply_archived
 from oned.transactions import audit, templates
 from oned.transactions.effects import Effects
 from oned.transactions.fair_scheduling import pause
+from oned.transactions.keyed_semaphores import KeyedSemaphores
 from oned.transactions.outbox import Outbox
 from oned.transactions.readers import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
+from oned.transactions.receipt_trimming import ReceiptTrimmer
 from oned.transactions.reservations import CHANGE_MAX, Hold, WriteBudget, change_limit
 from oned.transactions.row_locks import NO_TICKET, Pending
 from oned.transactions.services import TransactionServices, ZoneState
@@ -77,7 +80,7 @@ _MEMBERSHIP = Key(attributes.TABLE, "name", membership.NAME)
 _PROTECTION = Key(attributes.TABLE, "name", protection.ON.name)
 _OF_FEDERATION = (_MEMBERSHIP, *(Key(it.name) for it in (LOG, CLEANUPS, DENIALS, JOBS, PROGRESS)))
 
-Forward = Callable[[Method, list[Any], Callable[[], Caller]], Awaitable[bytes | None]]
+Forward = Callable[[Method, list[Any], Callable[[], Caller], Once | None], Awaitable[bytes | None]]
 
 _Change = tuple[asyncio.Future[None], asyncio.Future[None]]
 """The outcome of a change, and the future on which its call waits for that."""
@@ -141,6 +144,8 @@ class Changes:
         self.loses_writes: Callable[[], bool] = lambda: False
         self.outbox = Outbox(services)
         self.effects = Effects(services.database, services.sources.now)
+        self.receipts = ReceiptTrimmer(services, self.decide)
+        self._keys = KeyedSemaphores(1)
         self._pending = Pending()
         self._write_budget = WriteBudget()
         rate = services.config.xmlrpc.bulk_write_rate * 1024
@@ -174,12 +179,37 @@ class Changes:
             Method.internal(decision.__name__, handler), [], SERVER, lambda: SERVER
         )
 
+    async def carry_out_once(
+        self,
+        method: Method,
+        arguments: list[Any],
+        caller: Caller,
+        authenticate: Callable[[], Caller],
+        once: Once,
+    ) -> bytes:
+        """Do what ``carry_out`` does, or return the answer of an earlier call with the same key.
+
+        If that call is still in progress, this one waits for it.
+        """
+        self.receipts.added[caller.uid] += 1
+        async with self._keys[caller.uid, once.slot]:
+            try:
+                return await self.carry_out(method, arguments, caller, authenticate, once)
+            except AlreadyDone as done:
+                return self.repeat(done)
+
+    def repeat(self, done: AlreadyDone) -> bytes:
+        """Encode the answer that a receipt holds."""
+        response = self.services.encode(done.answer)
+        return with_warnings(response, done.warnings) if done.warnings else response
+
     async def carry_out(
         self,
         method: Method,
         arguments: list[Any],
         caller: Caller,
         authenticate: Callable[[], Caller],
+        once: Once | None = None,
     ) -> bytes:
         """Run a write method, and return its encoded answer once the change is applied locally.
 
@@ -192,6 +222,7 @@ class Changes:
             arguments: its parameters. Templates among them are replaced by their parsed form.
             caller: the authenticated user.
             authenticate: checks the session again after each wait.
+            once: given by ``carry_out_once``.
 
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
@@ -203,7 +234,8 @@ class Changes:
         is_shared = False
         if method.at_master and self.forward and self.services.membership.epoch:
             try:
-                if (forwarded := await self.forward(method, arguments, authenticate)) is not None:
+                forwarded = await self.forward(method, arguments, authenticate, once)
+                if forwarded is not None:
                     return forwarded
             except Failure as error:
                 await self._report_forwarded(method, arguments, caller, error)
@@ -214,7 +246,9 @@ class Changes:
         if is_shared or self.outbox.wants(method.name):
             request = Request(method, tuple(arguments), arguments)
         try:
-            queued = await self._queue(method, arguments, caller, authenticate, request)
+            queued = await self._queue(
+                method, arguments, caller, authenticate, request=request, once=once
+            )
             if queued.change:
                 await _applied(*queued.change)
                 if queued.unstored:
@@ -304,7 +338,9 @@ class Changes:
         arguments: list[Any],
         caller: Caller,
         authenticate: Callable[[], Caller],
+        *,
         request: Request | None,
+        once: Once | None,
     ) -> _Queued:
         """Repeat the decision until it has nothing to wait for, then propose its change.
 
@@ -330,7 +366,14 @@ class Changes:
             for _ in range(ROUNDS_MAX):
                 hot_row = self._hot_row(method, arguments, caller, hold)
                 decision = hot_row or self._decide(
-                    method, arguments, caller, hold, replies, request=request, long_work=long_work
+                    method,
+                    arguments,
+                    caller,
+                    hold,
+                    replies,
+                    request=request,
+                    long_work=long_work,
+                    once=once,
                 )
                 if isinstance(decision, Key):
                     self._pending.note_conflict(
@@ -397,7 +440,7 @@ class Changes:
             return None
         return self._pending.likely_conflict(_conflict_group(method, arguments, caller))
 
-    def _decide(
+    def _decide(  # noqa: PLR0912 - the order of its steps is the point
         self,
         method: Method,
         arguments: list[Any],
@@ -407,11 +450,12 @@ class Changes:
         *,
         request: Request | None,
         long_work: LongWork,
+        once: Once | None,
     ) -> Decision | Key | NeedsHostQuery | Bulky | Unfinished:
         """Run the handler once, and return its decision, or the reason to wait and retry.
 
-        The change is extended by its federation log record, hook jobs and audit record. ``replies``
-        has the answers that hosts have given to this call so far.
+        The change is extended by its federation log record, hook jobs, receipt and audit record.
+        ``replies`` has the answers that hosts have given to this call so far.
 
         Returns:
             A ``Decision``, or what to wait for: a row (``Key``), a host's answer
@@ -442,6 +486,8 @@ class Changes:
         call = long_work.attempt(method.name, caller, facts, zone)
         try:
             facts.depend_on((Key(_USERS, "oid", caller.uid), zone.row, _MEMBERSHIP, _PROTECTION))
+            if once:
+                once.check(call)
             check_zone(services, method, zone)
             result = method.handler(call, *arguments)
             call.warn(*templates.notes(arguments))
@@ -451,13 +497,15 @@ class Changes:
             event = request.succeeded(self.outbox.view(), result, call.changes) if request else None
             if own.epoch:
                 size += _add_record(call, event if method.at_master else None)
-            if not zone.is_read_only:  # A standby copies its primary's data migrations.
+            if not zone.is_read_only:  # A standby copies its primary's migrations and receipts.
                 call.changes += digests.schedule_removal(call)
             if call.changes and self.outbox.triggers:
                 size += self.outbox.add(call, event)
             unstored = services.audit.add(
                 call, method, arguments, facts.peek, is_read_only=zone.is_read_only
             )
+            if once and call.changes and not zone.is_read_only:
+                once.record(call, result)
         except Contended as contended:
             return contended.key
         except NeedsHostQuery as needed:

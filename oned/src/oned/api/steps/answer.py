@@ -88,6 +88,9 @@ class Answering:
             failure = wrong_parameter(str(error))
         elif isinstance(request, Request):
             failure = self._as_failure(error, request.method)
+            if request.lost and _leaves_open(failure):
+                cause = failure.text.removeprefix("Cannot process request, ")
+                failure = lost(f"a leader did not answer, and then: {cause}", writes=True)
             attribute = subjects.in_call(request.method, failure.attribute)
             reason = "" if failure.reason == failure.text else failure.reason
             response = failed(self._write(failure, request), failure.kind, attribute, reason)
@@ -138,6 +141,11 @@ class Answering:
         if request.name in INTROSPECTION:  # Clients of system.* do not expect OpenNebula's array.
             return write_fault(Fault(FaultCode.REFUSED, failure.text))
         return write_failure(text, failure.code, failure.object_id)
+
+
+def _leaves_open(failure: Failure) -> bool:
+    """Return True if a repetition has failed before it could look for the first one's receipt."""
+    return failure.kind is FailureKind.TRANSIENT or failure.code is Code.AUTHENTICATION
 
 
 def _arguments(request: Request) -> Sequence[object]:

@@ -168,12 +168,10 @@ class Authentication:
             return Tables.UNCONFIRMED
         if method.where is Where.LEADER:
             tables = await self._catch_up_for_new_session(request)
-            await freshness.wait_for_election()
             if method.linearizable and self._database.status().role is not Role.FOLLOWER:
                 return await freshness.confirm()
             return tables
         if request.needs_linearizable_read:
-            await freshness.wait_for_election()
             return await freshness.confirm()
         if method.linearizable and not request.envelope.stale:
             return await freshness.catch_up()

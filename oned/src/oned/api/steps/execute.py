@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any
 
 from oned.api import listings, shown_parts
+from oned.api.logins.tickets import Ticket
 from oned.api.long_answers import LongAnswers, is_short
 from oned.api.services import Services
 from oned.api.steps.authenticate import Authentication
@@ -18,6 +19,7 @@ from oned.api.steps.request import Request, Response
 from oned.api.steps.route import Routing
 from oned.api.xmlrpc import write_success
 from oned.model.access.callers import Caller
+from oned.model.accounts import users
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error, zone_disabled
 from oned.model.calls.registry import Method
@@ -60,9 +62,12 @@ class Execution:
         arguments = method.bind(request.parameters)
         if method.writes:
             self._refuse_encrypted_credentials(method, arguments)
-            if request.receipt:
-                return self._write_once(request, arguments, caller)
             check_session = partial(self._authentication.check_session, request)
+            if request.key:
+                once = _once(request, arguments)
+                if request.parts:
+                    method = shown_parts.only_for(method, request.parts)
+                return self._changes.carry_out_once(method, arguments, caller, check_session, once)
             return self._changes.carry_out(method, arguments, caller, check_session)
         if not method.when_disabled and services.zone_disabled:
             raise zone_disabled()
@@ -81,20 +86,19 @@ class Execution:
                     " as a server without one_key shows it. Read the object from the leader"
                 )
 
-    async def _write_once(self, request: Request, arguments: list[Any], caller: Caller) -> bytes:
-        """Run a write with ``request.receipt`` as its idempotency key, and return the response.
+    def answer_after_logout(self, request: Request) -> bytes | None:
+        """Return the first answer to a repeated write that has ended its own session, or None."""
+        once = _once(request, request.method.bind(request.parameters))
+        session = request.session or ""
 
-        If a call with this key has already made its change, its stored answer is returned instead.
-        """
-        method = request.method
-        if request.parts:
-            method = shown_parts.only_for(method, request.parts)
-        method = receipts.once(method, request.receipt)
-        check_session = partial(self._authentication.check_session, request)
-        try:
-            return await self._changes.carry_out(method, arguments, caller, check_session)
-        except receipts.AlreadyDone as done:
-            return write_success(done.answer)
+        def look_up(call: Call) -> receipts.AlreadyDone | None:
+            named = Ticket.parse(session) or users.by_name(call.reader, session.partition(":")[0])
+            if named is None:
+                return None
+            return once.after_logout(call, named.uid if isinstance(named, Ticket) else named.oid)
+
+        done = self._changes.read(look_up)
+        return done and self._changes.repeat(done)
 
     async def _read(self, request: Request, arguments: list[Any], call: Call) -> Response:
         """Run a read method, and return its encoded response, or a stream if the answer is long.
@@ -137,4 +141,8 @@ class Execution:
             async with asyncio.timeout(_REPORT_SECONDS):
                 await self._changes.report(event, caller)
                 if is_follower and request.name in self._changes.outbox.triggers:
-                    await self._routing.forward(request, wait=0)
+                    await self._routing.forward(request)
+
+
+def _once(request: Request, arguments: list[Any]) -> receipts.Once:
+    return receipts.Once(request.key, request.method.name, arguments, request.session or "")

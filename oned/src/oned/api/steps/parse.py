@@ -5,6 +5,7 @@ import re
 from oned.api import shown_parts, xmlrpc
 from oned.api.steps.request import Envelope, Request, SystemRequest
 from oned.model.calls.registry import INTROSPECTION, MULTICALL, Method, Registry
+from oned.model.calls.values import Fault, FaultCode
 from oned.resources.accounts import receipts
 from oned.transactions import slicing
 
@@ -14,6 +15,9 @@ _STAND_INS = {MULTICALL: "one.system.version"}
 _WITH_RECEIPT = re.compile(
     rf"(ticket[.0-9a-f-]+)/({receipts.KEY})(?:/({shown_parts.FINGERPRINT}))?"
 )
+
+_KEY = re.compile(rf'("?)(?!")([ -~]{{1,{receipts.KEY_LENGTH_MAX}}}?(?:#[0-9]+)?)\1(#[0-9]+)?')
+"""A call of a multicall has its position appended."""
 
 
 async def whole(envelope: Envelope, registry: Registry) -> Request | SystemRequest:
@@ -53,9 +57,23 @@ def _request(call: xmlrpc.MethodCall, method: Method, envelope: Envelope) -> Req
 
     A console session of the form ``ticket/key`` is split into the ticket and the idempotency key.
     ``/fingerprint`` may follow: see ``shown_parts``.
+
+    Raises:
+        Fault: a write's ``Idempotency-Key`` is malformed.
     """
     values = call.parameters
     session = values[0] if values and isinstance(values[0], str) else None
     if session and (match := _WITH_RECEIPT.fullmatch(session)):
         return Request(call.name, method, match[1], values[1:], envelope, match[2], match[3] or "")
-    return Request(call.name, method, session, values[1:], envelope)
+    key = _key(envelope.key) if envelope.key is not None and method.writes else ""
+    return Request(call.name, method, session, values[1:], envelope, key)
+
+
+def _key(header: str) -> str:
+    """Return the key in an ``Idempotency-Key`` header, with or without quotes."""
+    if not (match := _KEY.fullmatch(header)):
+        raise Fault(
+            FaultCode.REFUSED,
+            f"An {receipts.HEADER} has 1 to {receipts.KEY_LENGTH_MAX} printable ASCII characters",
+        )
+    return match[2] + (match[3] or "")

@@ -22,6 +22,7 @@ class Envelope(Struct, frozen=True):
         is_responding: the response's headers have been sent, as for the calls of a multicall.
         is_chunked: a streamed response uses chunked encoding, which HTTP/1.0 lacks.
         is_vouched: it has the signature of a server, which has authenticated and forwarded it.
+        key: its ``Idempotency-Key`` header, if it has one.
     """
 
     body: bytes
@@ -33,17 +34,20 @@ class Envelope(Struct, frozen=True):
     is_responding: bool = False
     is_chunked: bool = True
     is_vouched: bool = False
+    key: str | None = None
 
 
-class Request(Struct, frozen=True):
+class Request(Struct):
     """A parsed call of a ``one.*`` method.
 
     Attributes:
         name: as the client sent it. It differs from the method's only in ``parse.start``.
         session: the first parameter, if it is a string.
         parameters: the others.
-        receipt: the idempotency key of a call from the console, or "".
-        parts: the fingerprint that the parts named by such a call must have, or "".
+        key: a write's idempotency key, or "". A server that forwards it may give it one.
+        parts: the fingerprint that the parts named by a console's call must have, or "".
+        deadline: until when it is held for a leader; 0 before it first had to wait.
+        lost: how often it was sent to a leader that may have run it, and did not answer.
     """
 
     name: str
@@ -51,8 +55,10 @@ class Request(Struct, frozen=True):
     session: str | None
     parameters: tuple[Value, ...]
     envelope: Envelope
-    receipt: str = ""
+    key: str = ""
     parts: str = ""
+    deadline: float = 0.0
+    lost: int = 0
 
     @property
     def needs_linearizable_read(self) -> bool:

@@ -1,39 +1,51 @@
-"""Step 3 of an XML-RPC call: decides whether it runs here, or is forwarded to the leader."""
+"""Step 3 of an XML-RPC call: runs it here, forwards it to the leader, or holds it for the next one.
+
+A forwarded write gets an idempotency key, so it can be sent again when its answer is lost.
+"""
 
 import math
 from contextlib import nullcontext, suppress
 
 from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, Forwarder
-from oned.api.freshness import LEADERLESS_SECONDS, Tables
+from oned.api.freshness import Tables
 from oned.api.leader import Leader
 from oned.api.services import Services
 from oned.api.steps.request import Request
-from oned.base.errors import NotLeader
+from oned.base.constants import HOLD_SECONDS
+from oned.base.errors import NotLeader, OutcomeUnknown
 from oned.fitness import problem_list
 from oned.fitness.impairments import DATABASE
 from oned.fitness.overview import Overview
 from oned.model.access.callers import Caller
 from oned.model.calls import failures
-from oned.model.calls.failures import Failure, FailureKind, internal_error, transient
+from oned.model.calls.failures import Failure, FailureKind, Leaderless, internal_error, transient
 from oned.model.calls.registry import Where
+from oned.model.calls.replies import FailedReply
+from oned.model.federation import membership
 from oned.raft.types import RaftStatus, Role
+from oned.resources.accounts import receipts
 from oned.transactions.effects import PassToNewLeader
 
 SUCCESSOR_TIMEOUT_SECONDS = 3.0
-"""How long a call waits for a new leader after this server has stepped down."""
+"""How long a former leader holds a forwarded call. After that its sender holds it."""
+
+REPEATS_MAX = 2
+"""How often a call that may have run is sent again. It may be what makes the leaders fail."""
 
 AFTER_TROUBLE_SECONDS = 10.0
 """How long the leader's reads may still run here after the disks have recovered: an election."""
 
+_STEP_DOWN_SECONDS = 0.5
+"""How long a leader that has answered "outcome unknown" may take to be replaced."""
+
+type Interruption = Leaderless | NotLeader | OutcomeUnknown | PassToNewLeader
+
 
 class Routing:
-    """Forwards calls. Its methods return the leader's response unchanged.
-
-    Raises:
-        Failure: there is no leader, or it does not answer.
-    """
+    """Forwards and holds calls. Its methods return the leader's response unchanged."""
 
     def __init__(self, services: Services, leader: Leader, forwarder: Forwarder) -> None:
+        self._services = services
         self._database = services.database
         self._now = services.sources.now
         self._troubled_until = -math.inf
@@ -50,8 +62,8 @@ class Routing:
         leave the zone without a leader, the leader's reads run here too.
 
         Raises:
-            Failure: the call needs a leader, and there is none or it does not answer, or too many
-                of the user's calls wait for it.
+            Leaderless: the call needs a leader, and there is none or it does not answer.
+            Failure: too many of the user's calls wait for it, or the disks keep it from leading.
         """
         is_for_leader = request.method.where is Where.LEADER
         if tables is Tables.LEADING or (tables is Tables.CURRENT and not is_for_leader):
@@ -68,7 +80,7 @@ class Routing:
             if is_plain_read and self._now() < self._troubled_until:
                 return None
             if cause and not problem_list.leader_of(zone):
-                raise transient(f"{failures.NO_LEADER}: {cause}") from None
+                raise Leaderless(transient(f"{failures.NO_LEADER}: {cause}")) from None
             raise
 
     async def _route(self, request: Request, caller: Caller, tables: Tables) -> bytes | None:
@@ -76,65 +88,126 @@ class Routing:
         is_for_leader = request.method.where is Where.LEADER
         status = self._database.status()
         if is_for_leader and status.role is Role.FOLLOWER:
-            turn = self._forwarder.turn
-            async with nullcontext() if caller.is_admin else turn(caller.uid, status.term):
-                return await self.forward(request, wait=LEADERLESS_SECONDS)
+            return await self.forward(request, None if caller.is_admin else caller.uid)
         if is_for_leader or request.needs_linearizable_read:
             _require_leader(status)
             if request.needs_linearizable_read and tables is not Tables.CURRENT:
-                return await self.forward(request, wait=SUCCESSOR_TIMEOUT_SECONDS)
+                return await self.forward(request)
         elif tables is Tables.BEHIND:
             with suppress(Failure):  # If the leader is unreachable, read the local tables.
-                return await self.forward(request, wait=0)
+                return await self.forward(request)
         return None
 
-    async def forward_unchecked(self, request: Request) -> bytes | None:
-        """Forward a call whose session this server cannot check, and return the leader's response.
-
-        Return None if this server is no follower, or the call asks about this very server. All such
-        calls share one user's connections, since anyone can send them.
-        """
+    def may_forward_unchecked(self, request: Request) -> bool:
+        """Return True if the leader can answer a call whose session this follower cannot check."""
         method = request.method
-        status = self._database.status()
         is_local = method.where is Where.ANYWHERE and not method.linearizable
-        if is_local or status.role is not Role.FOLLOWER:
-            return None
-        async with self._forwarder.turn("unchecked sessions", status.term):
-            return await self.forward(request, wait=LEADERLESS_SECONDS)
+        return not is_local and self._database.status().role is Role.FOLLOWER
 
-    async def forward_to_successor(
-        self, request: Request, reason: NotLeader | PassToNewLeader
-    ) -> bytes:
-        """Forward a call to the new leader after this server stepped down; return the response.
+    async def forward(self, request: Request, payer: int | str | None = None) -> bytes:
+        """Send the call to the leader once, and return its response. A write gets a key first.
 
-        The call must have changed nothing. One that used much CPU time raises ``Failure`` instead,
-        since it may have cost this server its leadership. That rule does not apply after a
-        deliberate transfer, because every call seems expensive on a CPU-starved server.
-        """
-        is_lost = isinstance(reason, NotLeader) and not self._database.hands_over()
-        if is_lost and request.envelope.work.seconds > self._heavy_seconds:
-            raise internal_error(failures.TOO_HEAVY) from None
-        return await self.forward(request, wait=SUCCESSOR_TIMEOUT_SECONDS)
-
-    async def forward(self, request: Request, *, wait: float) -> bytes:
-        """Wait up to ``wait`` seconds for a leader, forward the call, and return its response.
+        ``payer`` is the user whose limit of connections applies.
 
         Raises:
-            Failure: no leader is known or answers, or the call was forwarded too often.
+            Leaderless: no leader has answered, or one that was losing its role has failed the call.
+            Failure: too many calls wait for the leader, or its certificate is refused.
         """
+        services = self._services
         method = request.method
         envelope = request.envelope
-        if envelope.hops >= HOPS_MAX or (endpoint := await self._leader.endpoint(wait)) is None:
-            raise transient(failures.NO_LEADER)
-        return await self._leader.forward(
-            endpoint,
-            envelope.body,
-            hops=envelope.hops,
-            writes=method.writes,
-            linearizable=envelope.linearizable,
-            is_slow=method.name in SLOW_METHODS,
-            address=envelope.work.address,
-        )
+        if method.writes and not request.key and self._keeps_receipts(request):
+            request.key = receipts.dated(services.now(), services.sources.token(8))
+        term = self._database.term
+        async with nullcontext() if payer is None else self._forwarder.turn(payer, term):
+            if envelope.hops >= HOPS_MAX or (leader := self._leader.followed()) is None:
+                raise Leaderless(transient(failures.NO_LEADER))
+            reign = self._leader.reign()
+            is_repeatable = self._is_repeatable(request)
+            response = await self._forwarder.forward(
+                leader.endpoint,
+                envelope.body,
+                hops=envelope.hops,
+                writes=method.writes,
+                linearizable=envelope.linearizable,
+                is_slow=method.name in SLOW_METHODS or self._leader.is_slow,
+                is_replaced=lambda: self._leader.is_replaced(leader),
+                # A transfer is answered by the leader that it has replaced.
+                is_repeatable=is_repeatable and method.name != "one.zone.transferleader",
+                client=services.clients.vouch(envelope.work.address),
+                key=request.key,
+            )
+        if isinstance(response, FailedReply) and response.kind is not FailureKind.REFUSED:
+            await self._check_failure(request, response.kind, reign, is_repeatable=is_repeatable)
+        return response
+
+    async def _check_failure(
+        self, request: Request, kind: FailureKind, reign: tuple[int, int], *, is_repeatable: bool
+    ) -> None:
+        """Raise ``Leaderless`` unless a leader's failure of this ``kind`` is the true answer."""
+        if kind is FailureKind.TRANSIENT:
+            if request.lost or self._leader.reign() != reign:
+                raise Leaderless(transient(failures.NO_LEADER))
+        elif is_repeatable:
+            if self._leader.reign() == reign:
+                await self._leader.wait(self._now() + _STEP_DOWN_SECONDS, patience=math.inf)
+            if self._leader.reign() != reign:
+                raise Leaderless(failures.lost("leadership was lost", writes=True))
+
+    async def hold(self, request: Request, reason: Interruption) -> None:
+        """Wait until there is a leader that is worth another attempt at an interrupted call.
+
+        Raises:
+            Failure: no leader has appeared in time, the client has left, or a repetition could do
+                harm. A call that used much CPU time may have cost this server its leadership. That
+                rule does not apply after a deliberate transfer, because every call seems expensive
+                on a CPU-starved server.
+        """
+        envelope = request.envelope
+        failure = _as_failure(reason)
+        is_deposed = isinstance(reason, NotLeader) and not self._database.hands_over()
+        if is_deposed and envelope.work.seconds > self._heavy_seconds:
+            raise internal_error(failures.TOO_HEAVY) from None
+        if failure.kind is FailureKind.UNKNOWN:
+            request.lost += 1
+            if request.lost > REPEATS_MAX or not self._is_repeatable(request):
+                raise failure from None
+        if not request.deadline:
+            request.deadline = self._deadline(request)
+        if not await self._leader.wait(request.deadline) or _has_left(request):
+            raise failure from None
+
+    def _deadline(self, request: Request) -> float:
+        """Return the time until which a call is held that begins to wait now."""
+        if hops := request.envelope.hops:
+            return self._now() + SUCCESSOR_TIMEOUT_SECONDS if hops < HOPS_MAX else -math.inf
+        return self._now() + HOLD_SECONDS if request.lost else self._leader.hold_until()
+
+    def _is_repeatable(self, request: Request) -> bool:
+        """Return True if the call takes effect at most once, however often it is sent."""
+        return not request.method.writes or (bool(request.key) and self._keeps_receipts(request))
+
+    def _keeps_receipts(self, request: Request) -> bool:
+        """Return True if every server that may run the write stores a receipt for its key."""
+        zone = self._services.zone.value
+        if request.method.at_master and zone.membership.is_slave and zone.membership.epoch:
+            return zone.membership.epoch.level >= membership.SAFE_DEFAULTS
+        return zone.level >= receipts.RECEIPTS.level and not zone.is_read_only
+
+
+def _as_failure(reason: Interruption) -> Failure:
+    """Return what the client is told if ``reason`` ends its call."""
+    if isinstance(reason, PassToNewLeader):
+        return transient(failures.NO_LEADER)
+    return reason if isinstance(reason, Failure) else failures.from_proposal(reason)
+
+
+def _has_left(request: Request) -> bool:
+    """Return True if the client's connection is closed, so that it may have given the call up."""
+    connection = request.envelope.connection
+    return connection is not None and (
+        connection.transport is None or connection.transport.is_closing()
+    )
 
 
 def _disk_trouble(zone: Overview) -> str:
@@ -149,10 +222,9 @@ def _disk_trouble(zone: Overview) -> str:
 
 
 def _require_leader(status: RaftStatus) -> None:
-    """Raise a transient ``Failure`` if this server is a candidate or is not ready to serve."""
+    """Raise ``Leaderless`` if this server is a candidate or is not ready to serve."""
     if status.role is Role.CANDIDATE:
-        raise transient(failures.IN_ELECTION)
+        raise Leaderless(transient(failures.IN_ELECTION))
     if not status.serving:
-        raise transient(
-            failures.NO_LEADER if status.role is Role.FOLLOWER else failures.REPLICATING
-        )
+        text = failures.NO_LEADER if status.role is Role.FOLLOWER else failures.REPLICATING
+        raise Leaderless(transient(text))

@@ -57,12 +57,12 @@ class _Multicall:
         work = self.request.envelope.work
         anonymous = self.system.turns.account(work.address)
         await send([xmlrpc.RESULTS_START])
-        for call in self.request.calls:
+        for position, call in enumerate(self.request.calls):
             work.account = anonymous
             work.is_authenticated = False
             work.seconds = 0.0
             await pause()
-            response = await self._run(call)
+            response = await self._run(call, position)
             if isinstance(response, bytes):
                 await send(xmlrpc.result(response))
             else:
@@ -73,17 +73,19 @@ class _Multicall:
     def close(self) -> None:
         """Do nothing: no resource is held between calls."""
 
-    async def _run(self, call: bytes | Fault) -> Response:
+    async def _run(self, call: bytes | Fault, position: int) -> Response:
         """Dispatch one call of the multicall, and return its response.
 
         The response is a fault if the call is malformed or itself a multicall, or if the server is
-        stopping.
+        stopping. The multicall's idempotency key and the call's ``position`` make the call's key.
         """
         if isinstance(call, Fault):
             return xmlrpc.write_fault(call)
         if self.system.is_stopping:
             return xmlrpc.write_fault(Fault(FaultCode.REFUSED, _STOPPING))
-        envelope = replace(self.request.envelope, body=call, is_responding=True)
+        whole = self.request.envelope
+        key = whole.key and f"{whole.key}#{position}"
+        envelope = replace(whole, body=call, is_responding=True, key=key)
         response = await self.system.dispatch(envelope)
         if isinstance(response, _Multicall):
             return xmlrpc.write_fault(Fault(FaultCode.REFUSED, _RECURSIVE))

@@ -9,7 +9,6 @@ from oned.console.views.base import Json, Query, View
 from oned.console.views.operations import OperationsView
 from oned.model.calls.tasks import TASKS, Handle
 from oned.resources.accounts import receipts
-from oned.resources.accounts.receipts import RECEIPTS, Receipts
 from oned.resources.vms.model import Vm
 
 PROGRESS_SECONDS = 2
@@ -80,12 +79,11 @@ class SubmittedView(TaskView):
         self._is_current = self._is_current or await catch_up(viewer.api, _CATCH_UP_SECONDS)
         if not self._is_current:
             return {}
-        row = RECEIPTS.get(viewer.services.database.reader, viewer.uid) or Receipts(viewer.uid)
-        handles = receipts.tasks_by_key(row)
-        keys = [key for key in handles if key >= self.query.search]
-        states = await self._read_tasks([handles[key] for key in keys])
-        by_key = dict(zip(keys, map(shown, states), strict=True))
-        return {"tasks": by_key, "horizon": row.horizon, "serial": self.query.offset}
+        reader = viewer.services.database.reader
+        handles, horizon = receipts.tasks_since(reader, viewer.uid, self.query.search)
+        states = await self._read_tasks([*handles.values()])
+        by_key = dict(zip(handles, map(shown, states), strict=True))
+        return {"tasks": by_key, "horizon": horizon, "serial": self.query.offset}
 
 
 def shown(state: TaskState) -> Json:

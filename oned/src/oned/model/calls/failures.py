@@ -100,6 +100,13 @@ class Failure(Exception):
         )
 
 
+class Leaderless(Failure):
+    """No leader has answered the call, but the next one may. The kind says if it may have run."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(failure.code, failure.text, kind=failure.kind, reason=failure.reason)
+
+
 NO_LEADER = "Cannot process request, no leader found"
 IN_ELECTION = "Cannot process request, oned cluster in election mode"
 REPLICATING = "Cannot process request, oned cluster is replicating log"

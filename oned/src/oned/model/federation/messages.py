@@ -122,6 +122,7 @@ class Forward(_Message, frozen=True, kw_only=True):
 
     Attributes:
         prepared: the answer of the method's ``prepare``, if it has one.
+        key: the call's idempotency key, from the federation's level ``SAFE_DEFAULTS`` on.
     """
 
     method: str
@@ -129,6 +130,7 @@ class Forward(_Message, frozen=True, kw_only=True):
     caller: Caller
     secrets: Secrets = {}
     prepared: str = ""
+    key: str = ""
 
 
 class Cleanup(_Message, frozen=True, kw_only=True):

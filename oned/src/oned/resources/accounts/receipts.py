@@ -1,41 +1,84 @@
-"""Makes the console's write calls idempotent, so that a page can retry after a lost answer.
+"""Makes a write idempotent, so that its sender can repeat it after a lost answer.
 
-A *call receipt* maps a call's idempotency key to the ID that the call returned. It is written in
-the log entry of the call's own change, so a zone has both or neither. The *horizon* is the key up
-to which a user's old receipts have been dropped.
+A *receipt* maps a call's idempotency key to its answer. It is written in the log entry of the
+call's own change, so a zone has both or neither. A call that changes nothing leaves none.
+
+A *dated* key begins with the zone's time, as those of the console and of a forwarding server do. A
+user's *horizon* is the dated key up to which receipts have been dropped, and older keys are
+refused. Any other key counts as new once its receipt is gone.
 """
 
+import hashlib
+import hmac
 import json
 import math
-from dataclasses import replace
-from typing import Any, NamedTuple
+import re
+from base64 import b64decode, b64encode
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
 from oned.fitness.clocks import JUMP_SECONDS, is_future
 from oned.model.accounts.users import User
 from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
-from oned.model.calls.failures import Code, Failure, FailureKind
-from oned.model.calls.registry import Method
+from oned.model.calls.failures import Code, Failure, FailureKind, transient
+from oned.model.tables import levels, rows
 from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.template import types
 
-KEY = r"[0-9]{10}-[0-9a-f]{16}"
-"""The time of the first attempt and a random part, so that keys sort by age."""
+HEADER = "Idempotency-Key"
+KEY_LENGTH_MAX = 255
 
-KEPT = 128
-"""Receipts that are stored for a user. A key that is older than all of them is refused."""
+KEY = r"[0-9]{10}-[0-9a-f]{16}"
+"""A dated key: the time of the first attempt and a random part, so that keys sort by age."""
+
+KEPT = 10_000
+"""The most receipts of a user for dated keys, and as many for other keys."""
+KEPT_SECONDS = 86400
+PROTECTED_SECONDS = 120
+"""A receipt is kept this long, however many follow it."""
 
 TOO_OLD = "This request is too old to tell whether it was carried out. Check, and send a new one"
+REUSED = f"Nothing was changed: this {HEADER} was used for a call with other arguments"
 
+_DATED = re.compile(KEY)
+_HASHED = "k"
+"""Begins the slot of a key that is not dated, which so sorts after all dated ones."""
+_KEPT_AT_LEVEL_8 = 128
+_SHOWN = 128
 _ID = types.Integer()
 
 
-class Receipts(NamedTuple):
-    """A user's answers by key, as JSON. The keys up to ``horizon`` have been dropped.
+class Receipt(NamedTuple):
+    """The answer to a user's call.
 
-    If a call began tasks, its value is a list of the answer and their handles.
+    Attributes:
+        slot: a dated key, or the hash of another.
+        digest: of the call, followed by one of the call with its session. Both need ``one_key``,
+            since arguments may be passwords.
+        number: the ID that the call has answered, or -1.
+        sealed: the encrypted answer and warnings, unless ``number`` says it all.
+        tasks: for the console, the handles of the tasks that the call began, as JSON.
+    """
+
+    uid: int
+    slot: str
+    created: int
+    digest: str
+    number: int
+    sealed: str = ""
+    tasks: str = ""
+
+
+class Horizon(NamedTuple):
+    """A user's horizon. ``body`` has the receipts of level 8, as JSON: an ID for each dated key.
+
+    If such a call began tasks, its value is a list of the ID and their handles.
     """
 
     uid: int
@@ -43,102 +86,251 @@ class Receipts(NamedTuple):
     body: str = "{}"
 
 
-RECEIPTS = Table("user_receipts", Receipts, shared=False)
+RECEIPTS = Table("call_receipts", Receipt, key=2, level=Level.SAFE_DEFAULTS, shared=False)
+HORIZONS = Table("user_receipts", Horizon, shared=False)
+
+# the texts are constants
+_DATED_OF = f"FROM call_receipts WHERE uid = ? AND slot < '{_HASHED}'"
+_HASHED_OF = f"FROM call_receipts WHERE uid = ? AND slot > '{_HASHED}'"
+_NEXT_USER = "SELECT MIN(uid) FROM call_receipts WHERE uid > ?"
+_WITH_TASKS = f"SELECT slot, tasks {_DATED_OF} AND slot >= ? AND tasks != '' ORDER BY slot DESC"
+_SURPLUS_DATED, _SURPLUS_HASHED, _LAST_DATED, _ANY_HASHED, _DROP_DATED, _DROP_HASHED = (
+    rows.loose(RECEIPTS.name, sql)
+    for sql in (
+        f"SELECT created {_DATED_OF} ORDER BY slot DESC LIMIT 1 OFFSET ?",
+        f"SELECT created {_HASHED_OF} ORDER BY created DESC LIMIT 1 OFFSET ?",
+        f"SELECT MAX(slot) {_DATED_OF} AND created <= ?",
+        f"SELECT MAX(slot) {_HASHED_OF} AND created <= ?",
+        f"DELETE {_DATED_OF} AND created <= ?",
+        f"DELETE {_HASHED_OF} AND created <= ?",
+    )
+)
 
 
 class AlreadyDone(Exception):
-    """Ends a repeated call before its handler and its hooks run."""
+    """Ends a repeated call before its handler and its hooks run, with the first one's answer."""
 
-    def __init__(self, answer: int) -> None:
+    def __init__(self, answer: object, warnings: Sequence[str] = ()) -> None:
         super().__init__()
         self.answer = answer
+        self.warnings = warnings
 
 
-def _at(row: Receipts, now: float) -> Receipts:
-    """Return ``row``, or a repaired copy if a wrong clock has put its horizon in the future.
+def dated(now: int, digits: str) -> str:
+    """Return the key for the time ``now`` and 16 random hexadecimal ``digits``."""
+    return f"{now:010}-{digits}"
+
+
+def first_id(answer: object) -> int:
+    """Return the first word of a call's ``answer`` as an integer, or -1 if it is not one."""
+    return _ID.read(str(answer).partition(" ")[0], -1)
+
+
+class Once:
+    """A call that must take effect at most once.
+
+    Args:
+        key: its idempotency key.
+        method: its name.
+        arguments: as they were sent.
+        session: with which a repetition can still get the answer if the call has ended it.
+    """
+
+    __slots__ = ("_call", "_session", "key", "slot")
+
+    def __init__(
+        self, key: str, method: str, arguments: Sequence[object], session: str = ""
+    ) -> None:
+        self.key = key
+        self.slot = key if _DATED.fullmatch(key) else _HASHED + _hash(key).hex()[:32]
+        self._call = _hash(repr((key, method, *arguments)))
+        self._session = session
+
+    def check(self, call: Call) -> None:
+        """Raise ``AlreadyDone`` if the key has a receipt.
+
+        Raises:
+            Failure: the key was used for another call, or the zone cannot tell whether it was.
+        """
+        if self.slot != self.key and not call.has(Level.SAFE_DEFAULTS):
+            try:
+                call.require(Level.SAFE_DEFAULTS, f"An {HEADER}")
+            except Failure as failure:
+                failure.attribute = HEADER
+                raise
+        receipt = _find(call.reader, call.author.uid, self.slot, call.now, call.has(RECEIPTS.level))
+        if receipt is None:
+            return
+        if not receipt.digest or call.author.via == "console":  # It builds its call anew.
+            raise AlreadyDone(receipt.number)
+        for secret in _secrets(call):
+            if receipt.digest.startswith(self._digest(secret)):
+                raise self._opened(receipt, secret)
+        if call.reader.cipher is None:
+            raise transient("Cannot process request, the leader lacks the zone's one_key")
+        raise Failure(Code.ACTION, REUSED, attribute=HEADER)
+
+    def after_logout(self, call: Call, uid: int) -> AlreadyDone | None:
+        """Return the answer if this very call has a receipt, although its session is invalid now.
+
+        That happens after a call that has changed its own password, for example.
+        """
+        if call.has(RECEIPTS.level) and (receipt := RECEIPTS.get(call.reader, uid, self.slot)):
+            for secret in _secrets(call):
+                if hmac.compare_digest(receipt.digest, self._digests(secret)):
+                    return self._opened(receipt, secret)
+        return None
+
+    def record(self, call: Call, answer: object) -> None:
+        """Append the receipt with ``answer`` and the call's warnings to ``call.changes``."""
+        is_console = call.author.via == "console"
+        secret = _secrets(call)[0]
+        number = answer if type(answer) is int else first_id(answer) if is_console else -1
+        sealed = ""
+        if call.warnings or type(answer) is not int:
+            text = json.dumps([answer, call.warnings]).encode()
+            sealed = b64encode(self._cipher(secret).encrypt(text, None)).decode()
+        handles = json.dumps(found) if is_console and (found := tasks.handles(call)) else ""
+        digest = self._digests(secret)
+        _add(call, Receipt(call.author.uid, self.slot, call.now, digest, number, sealed, handles))
+
+    def _digest(self, secret: bytes, session: str = "") -> str:
+        return hmac.digest(secret, self._call + session.encode(), "sha256").hex()[:16]
+
+    def _digests(self, secret: bytes) -> str:
+        return self._digest(secret) + self._digest(secret, f":{self._session}")
+
+    def _cipher(self, secret: bytes) -> AESSIV:
+        return AESSIV(hmac.digest(secret, b"receipt" + self._call, "sha256"))
+
+    def _opened(self, receipt: Receipt, secret: bytes) -> AlreadyDone:
+        if not receipt.sealed:
+            return AlreadyDone(receipt.number)
+        text = self._cipher(secret).decrypt(b64decode(receipt.sealed), None)
+        return AlreadyDone(*json.loads(text))
+
+
+def _hash(text: str) -> bytes:
+    return hashlib.sha256(text.encode(errors="surrogatepass")).digest()
+
+
+def _secrets(call: Call) -> tuple[bytes, ...]:
+    """Return ``one_key``, the keys that it is replacing, and the stand-in for a missing one."""
+    cipher = call.reader.cipher
+    return (*cipher.keys, b"") if cipher else (b"",)
+
+
+def _horizon(reader: Reader, uid: int, now: float) -> Horizon:
+    """Return a user's row, repaired if a wrong clock has put its horizon in the future.
 
     Such a horizon would refuse all calls until then. The copy has a horizon shortly before ``now``,
     and no keys from the future.
     """
-    if not is_future(int(row.horizon[:10] or 0), now):
+    row = HORIZONS.get(reader, uid) or Horizon(uid)
+    if not row.horizon or not is_future(int(row.horizon[:10]), now):
         return row
     answers = json.loads(row.body).items()
     kept = {key: answer for key, answer in answers if not is_future(int(key[:10]), now)}
-    return Receipts(row.uid, f"{int(now) - JUMP_SECONDS:010}", json.dumps(kept))
+    return Horizon(uid, f"{int(now) - JUMP_SECONDS:010}", json.dumps(kept))
+
+
+def _find(reader: Reader, uid: int, slot: str, now: float, has_table: bool) -> Receipt | None:
+    """Return the receipt in a slot, or None. Raise ``Failure`` if it may have been dropped."""
+    if has_table and (receipt := RECEIPTS.get(reader, uid, slot)):
+        return receipt
+    if slot.startswith(_HASHED):
+        return None
+    row = _horizon(reader, uid, now)
+    if slot in row.body:
+        stored = json.loads(row.body)[slot]
+        return Receipt(uid, slot, 0, "", stored[0] if isinstance(stored, list) else stored)
+    if slot <= row.horizon:
+        raise Failure(Code.ACTION, TOO_OLD, kind=FailureKind.UNKNOWN)
+    return None
+
+
+def _add(call: Call, receipt: Receipt) -> None:
+    """Append a receipt to ``call.changes``, in the form that the zone's level has."""
+    if call.has(RECEIPTS.level):
+        call.changes += (RECEIPTS.insert(receipt),)
+        return
+    row = _horizon(call.reader, receipt.uid, call.now)
+    stored = [receipt.number, *json.loads(receipt.tasks)] if receipt.tasks else receipt.number
+    answers = json.loads(row.body) | {receipt.slot: stored}
+    horizon = row.horizon
+    if len(answers) > _KEPT_AT_LEVEL_8:
+        del answers[oldest := min(answers)]
+        # A key from the future must not refuse the calls that have yet to be made.
+        horizon = max(horizon, min(oldest, f"{call.now + 1:010}"))
+    draft = Draft(call)
+    draft.put(HORIZONS, Horizon(receipt.uid, horizon, json.dumps(answers, separators=(",", ":"))))
+    call.changes += draft.statements()
 
 
 def answer_to(reader: Reader, uid: int, key: str, now: float = math.inf) -> int | None:
-    """Return the ID in the user's receipt for ``key``, or None if there is no receipt.
-
-    None means that no call with this key has changed anything.
+    """Return the ID in the user's receipt for a dated ``key``, or None if it has changed nothing.
 
     Raises:
         Failure: the key is so old that its receipt may have been dropped.
     """
-    row = _at(RECEIPTS.get(reader, uid) or Receipts(uid), now)
-    stored = json.loads(row.body).get(key)
-    answer: int | None = stored[0] if isinstance(stored, list) else stored
-    if answer is None and key <= row.horizon:
-        raise Failure(Code.ACTION, TOO_OLD, kind=FailureKind.UNKNOWN)
-    return answer
+    receipt = _find(reader, uid, key, now, levels.of(reader) >= RECEIPTS.level)
+    return None if receipt is None else receipt.number
 
 
-def tasks_by_key(row: Receipts) -> dict[str, list[tasks.Handle]]:
-    """Return the handles of the tasks that each call began. Calls without any are left out."""
-    return {
-        key: [(noun, oid, number) for noun, oid, number in stored[1:]]
-        for key, stored in json.loads(row.body).items()
-        if isinstance(stored, list)
-    }
+def record(call: Call, uid: int, key: str, number: int) -> None:
+    """Append a receipt with ``number`` as the answer to a dated ``key`` to ``call.changes``."""
+    _add(call, Receipt(uid, key, call.now, "", number))
 
 
-def first_id(answer: object) -> int:
-    """Return the first word of a call's ``answer`` as an integer, or -1 if it is not one.
+def tasks_since(reader: Reader, uid: int, first: str) -> tuple[dict[str, list[tasks.Handle]], str]:
+    """Return the tasks of a user's newest calls, by their keys from ``first`` on, and the horizon.
 
-    Receipts store only such IDs, because other answers may be secrets.
+    Calls that began no task are left out.
     """
-    return _ID.read(str(answer).partition(" ")[0], -1)
+    row = HORIZONS.get(reader, uid) or Horizon(uid)
+    answers = json.loads(row.body).items()
+    found = {key: it[1:] for key, it in answers if isinstance(it, list) and key >= first}
+    if levels.of(reader) >= RECEIPTS.level:
+        newest = reader.rows(f"{_WITH_TASKS} LIMIT {_SHOWN}", (uid, first))
+        found |= {str(key): json.loads(str(handles)) for key, handles in reversed(newest)}
+    return {key: list(map(tuple, handles)) for key, handles in found.items()}, row.horizon
 
 
-def once(method: Method, key: str) -> Method:
-    """Return a copy of the write ``method`` that takes effect at most once for ``key``.
+def next_user(reader: Reader, after: int) -> int | None:
+    """Return the lowest ID above ``after`` of a user who has receipts, or None."""
+    (uid,) = reader.rows(_NEXT_USER, (after,))[0]
+    return None if uid is None else int(uid)
 
-    Once the key has a receipt, the copy's handler raises ``AlreadyDone``.
+
+def trim(call: Call, uid: int) -> None:
+    """Drop a user's receipts that are too old or too many, and raise the horizon past them.
+
+    Age counts only while the zone is sure of its time.
     """
-
-    def handle(call: Call, *arguments: Any) -> Any:
-        """Run the handler, and record a receipt if it changes anything.
-
-        Raises:
-            AlreadyDone: the key has a receipt already.
-        """
-        if (earlier := answer_to(call.reader, call.author.uid, key, call.now)) is not None:
-            raise AlreadyDone(earlier)
-        answer = method.handler(call, *arguments)
-        if call.changes:
-            record(call, call.author.uid, key, first_id(answer))
-        return answer
-
-    return replace(method, handler=handle)
-
-
-def record(call: Call, uid: int, key: str, answer: int) -> None:
-    """Append a user's receipt to ``call.changes``, and drop the oldest beyond ``KEPT``."""
+    reader = call.reader
     draft = Draft(call)
-    row = _at(draft.get(RECEIPTS, uid) or Receipts(uid), call.now)
-    handles = tasks.handles(call)
-    answers = json.loads(row.body) | {key: [answer, *handles] if handles else answer}
-    horizon = row.horizon
-    if len(answers) > KEPT:
-        del answers[oldest := min(answers)]
-        # A key from the future must not refuse the calls that have yet to be made.
-        horizon = max(horizon, min(oldest, f"{call.now + 1:010}"))
-    draft.put(RECEIPTS, Receipts(uid, horizon, json.dumps(answers, separators=(",", ":"))))
-    call.changes += draft.statements()
+    deletions = []
+    for surplus, last, drop in (
+        (_SURPLUS_DATED, _LAST_DATED, _DROP_DATED),
+        (_SURPLUS_HASHED, _ANY_HASHED, _DROP_HASHED),
+    ):
+        until = call.now - KEPT_SECONDS if call.is_time_sure() else 0
+        for (created,) in reader.rows(*surplus(uid, KEPT)):
+            until = max(until, min(int(created or 0) - 1, call.now - PROTECTED_SECONDS))
+        if (slot := reader.rows(*last(uid, until))[0][0]) is None:
+            continue
+        deletions.append(drop(uid, until))
+        if drop is _DROP_DATED and call.peek(User, uid):
+            row = _horizon(reader, uid, call.now)
+            # A key from the future must not refuse the calls that have yet to be made.
+            horizon = max(row.horizon, min(str(slot), f"{until + PROTECTED_SECONDS // 2:010}"))
+            answers = {key: it for key, it in json.loads(row.body).items() if key > horizon}
+            draft.put(HORIZONS, Horizon(uid, horizon, json.dumps(answers)))
+    draft.commit(*deletions)
 
 
 @DELETED.of(User)
 def _forget(draft: Draft, user: User) -> None:
-    """Delete the receipts of a deleted user."""
-    if draft.get(RECEIPTS, user.oid):
-        draft.delete(RECEIPTS, user.oid)
+    """Delete the horizon of a deleted user. The receipts go when they are old."""
+    if draft.get(HORIZONS, user.oid):
+        draft.delete(HORIZONS, user.oid)

@@ -6,11 +6,14 @@ from oned.api.peer_calls import Procedure
 
 
 class Request(Struct, frozen=True):
+    """A guest's request. The server that forwards an update gives it an idempotency ``key``."""
+
     method: str
     path: str
     vm: str
     token: str
     parameters: dict[str, str]
+    key: str = ""
 
 
 class Reply(Struct, frozen=True):

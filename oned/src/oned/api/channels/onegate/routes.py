@@ -31,6 +31,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.registry import Registry, integer
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.verbs import APPEND, REPLACE
+from oned.resources.accounts import receipts
 from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.transactions.fair_scheduling import Work
@@ -50,8 +51,29 @@ class Routes:
     async def answer(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
         """Catch up with the leader, and answer a guest's request. Expected errors become replies.
 
-        A follower sends an update to the leader if ``may_forward``, and otherwise replies 503.
+        A follower sends an update to the leader if ``may_forward``, and otherwise replies 503. The
+        guest's own server holds the request through an election.
         """
+        services = self._services
+        leader = self._dispatcher.leader
+        if request.method == "PUT" and may_forward:
+            if services.zone.value.level >= receipts.RECEIPTS.level:
+                key = receipts.dated(services.now(), services.sources.token(8))
+                request = msgspec.structs.replace(request, key=key)
+        deadline = None
+        while True:
+            reign = leader.reign()
+            reply = await self._attempt(request, work, may_forward=may_forward)
+            is_repeatable = may_forward and (request.key or request.method != "PUT")
+            if reply.status != HTTPStatus.SERVICE_UNAVAILABLE or not is_repeatable:
+                return reply
+            if services.database.leads() and leader.reign() == reign:
+                return reply
+            if not await leader.wait(deadline := deadline or leader.hold_until()):
+                return reply
+
+    async def _attempt(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
+        """Do the work of ``answer`` once."""
         services = self._services
         if services.database.is_removed:
             return Reply(503, REMOVED)
@@ -188,18 +210,20 @@ class Routes:
             case _:
                 raise Refusal(400, "type must be 1 (set) or 2 (delete)")
         method = replace(update, handler=handler)
-        await self._dispatcher.changes.carry_out(
-            method,
-            [vm.oid, text, APPEND],
-            owner,
-            lambda: self._authenticate(request, owner.address)[1],
-        )
+        changes = self._dispatcher.changes
+        arguments = [vm.oid, text, APPEND]
+        call = method, arguments, owner, lambda: self._authenticate(request, owner.address)[1]
+        if request.key:
+            await changes.carry_out_once(*call, receipts.Once(request.key, method.name, arguments))
+        else:
+            await changes.carry_out(*call)
 
     async def _forward(self, request: Request, owner: Caller, address: str) -> Reply:
         """Send a guest's update to the leader. Return its reply, or 503 if the call fails."""
+        procedure = replace(UPDATE_VM, is_idempotent=bool(request.key))
         try:
             return await self._dispatcher.leader.call(
-                UPDATE_VM, request, uid=owner.uid, address=address
+                procedure, request, uid=owner.uid, address=address
             )
         except PeerFailure as failure:
             return Reply(503, failure.text)
