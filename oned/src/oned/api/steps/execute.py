@@ -98,7 +98,7 @@ class Execution:
             return once.after_logout(call, named.uid if isinstance(named, Ticket) else named.oid)
 
         done = self._changes.read(look_up)
-        return done and self._changes.repeat(done)
+        return None if done is None else self._changes.repeat(done)
 
     async def _read(self, request: Request, arguments: list[Any], call: Call) -> Response:
         """Run a read method, and return its encoded response, or a stream if the answer is long.

@@ -25,6 +25,7 @@ from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
 from oned.model.calls.failures import Code, Failure, FailureKind, transient
+from oned.model.calls.values import Answer
 from oned.model.tables import levels, rows
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
@@ -110,7 +111,7 @@ _SURPLUS_DATED, _SURPLUS_HASHED, _LAST_DATED, _ANY_HASHED, _DROP_DATED, _DROP_HA
 class AlreadyDone(Exception):
     """Ends a repeated call before its handler and its hooks run, with the first one's answer."""
 
-    def __init__(self, answer: object, warnings: Sequence[str] = ()) -> None:
+    def __init__(self, answer: Answer, warnings: Sequence[str] = ()) -> None:
         super().__init__()
         self.answer = answer
         self.warnings = warnings
