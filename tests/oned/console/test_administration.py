@@ -194,3 +194,14 @@ async def test_an_upload_needs_a_login_and_the_consoles_own_page(alice):
         404: {},
     }.items():
         assert (await alice.send("PUT", "upload/7?offset=0", "data", **headers)).status == status
+
+
+async def test_a_page_and_its_dialog_say_what_uses_the_object(admin, one):
+    group = await one("secgroup.allocate", "NAME=ssh-only")
+    assert (await admin.view(view="secgroup", id=group))["data"]["used_by"] == ""
+    await one("template.allocate", f"NAME=desk NIC_DEFAULT=[SECURITY_GROUPS={group}]")
+    assert "1 template (desk)" in (await describe(admin, "secgroup-delete", group))["notes"][0]
+    await one("vn.allocate", f"NAME=office VN_MAD=fw SECURITY_GROUPS={group}", -1)
+    used_by = (await admin.view(view="secgroup", id=group))["data"]["used_by"]
+    assert used_by == "1 network (office) and 1 template (desk)"
+    assert "office" in (await describe(admin, "secgroup-delete", group))["refusal"]["text"]

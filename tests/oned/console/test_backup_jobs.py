@@ -140,13 +140,13 @@ async def test_ending_an_account_names_the_schedules_that_stop(admin, alice, mon
     await accepted(alice, "vm-schedule", 1, ACTION="backup")
     await accepted(alice, "vm-schedule", 2)
     await accepted(admin, "vm-schedule", 2, ACTION="backup")
-    for form in ("user-disable", "user-delete"):
-        notes = (await describe(admin, form, 2))["notes"]
-        assert [note.partition(".")[0] for note in notes[-3:]] == [
-            "These backup jobs stop: nightly",
-            "Scheduled backups stop on db",
-            "Scheduled actions other than backups stop on mail",
-        ]
+    notes = (await describe(admin, "user-disable", 2))["notes"]
+    assert [note.partition(".")[0] for note in notes[-3:]] == [
+        "These backup jobs stop: nightly",
+        "Scheduled backups stop on db",
+        "Scheduled actions other than backups stop on mail",
+    ]
+    assert "1 backup job (nightly)" in (await describe(admin, "user-delete", 2))["refusal"]["text"]
 
 
 async def test_a_broken_datastore_is_marked_and_not_proposed(admin, alice, one):

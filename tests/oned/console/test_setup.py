@@ -96,7 +96,7 @@ async def test_a_lone_administrator_adds_members_and_transfers_ownership(admin, 
     assert (await shown(team, "user", id=uid))["owns"] == [
         {"gid": 100, "name": "team", "objects": "1 VM"}
     ]
-    assert "1 VM" in (await describe(team, "user-delete", uid))["warning"]
+    assert "1 VM" in (await describe(team, "user-delete", uid))["refusal"]["text"]
     assert [
         it["label"] for it in fields(await describe(team, "user-move", uid))["GROUP"]["options"]
     ] == ["team"]

@@ -5,6 +5,8 @@ import itertools
 
 import pytest
 
+from oned.model.access.acl import ObjectType
+from oned.model.common import dependents
 from oned.model.federation.messages import Adopt
 from oned.model.tables.table import DECLARED
 from oned.resources.federation import comparison, renumbering, settling, status
@@ -270,11 +272,12 @@ async def test_namesakes_with_one_id_are_two_accounts_and_an_ldap_user_is_one(wo
 
 
 @scenario
-async def test_a_zone_that_was_never_a_member_keeps_its_accounts_too(world):
+async def test_a_zone_that_was_never_a_member_keeps_its_accounts_too(world, monkeypatch):
     master, zone = world.add(), world.add()
     await add_team(master, "team", "alice")
     await add_team(zone, "team", "gone", "bob")
     vms = [await add_vm(zone, it, f"word-of-{it}") for it in ("gone", "bob")]
+    monkeypatch.setitem(dependents.DECLARED, ObjectType.USER, [])  # as in earlier releases
     await zone("user.delete", 2)
     await zone("zone.update", 0, "NOTE=mine", 1)
     assert await join(zone, await token_for(master), keep=True) == EAST

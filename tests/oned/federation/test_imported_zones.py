@@ -15,7 +15,9 @@ from oned.controller import activator
 from oned.importing.conversion import Request, convert
 from oned.importing.staging import SourceError
 from oned.model import activation
+from oned.model.access.acl import ObjectType
 from oned.model.calls.failures import Failure
+from oned.model.common import dependents
 from oned.resources.federation import imported, joining, serving, status, welcoming
 from oned.storage import tables
 from tests.oned.federation.scenarios import add_user, scenario
@@ -203,13 +205,16 @@ async def test_rows_that_the_master_lacks_or_has_changed_are_reported(world, old
 @pytest.mark.parametrize("is_reused", [False, True])
 @pytest.mark.parametrize("is_deleted", [False, True])
 @scenario
-async def test_no_object_gets_another_owner_through_its_id(world, old, is_reused, is_deleted):
+async def test_no_object_gets_another_owner_through_its_id(
+    world, old, is_reused, is_deleted, monkeypatch
+):
     """The master's database is older than the slave's, which has a further user and group."""
     east = east_of(old)
     bob = east.user("bob", "a-secret", group=east.group("team"))
     east.add("VMTEMPLATE", "plan", owner=bob, TEMPLATE={})
     master, slave = await move_in(world, old, 0), await move_in(world, east, EAST)
     if is_deleted:
+        monkeypatch.setitem(dependents.DECLARED, ObjectType.USER, [])  # as in earlier releases
         await slave("user.delete", bob)
     if is_reused:
         assert (await add_user(master, "eve"), await master("group.allocate", "rivals")) == (3, 101)

@@ -96,6 +96,18 @@ async def test_a_partition_costs_only_shared_writes(world):
 
 
 @scenario
+async def test_a_slave_refuses_to_delete_the_owner_of_its_objects(world):
+    master, slave = await world.federate(2)
+    await add_user(slave, "alice")
+    document = await slave("document.allocate", "NAME=notes", 7, session=ALICE)
+    with pytest.raises(Refused, match="still owns 1 document"):
+        await slave("user.delete", 2)
+    await slave("document.delete", document)
+    await slave("user.delete", 2)
+    assert master.names() == FIRST_USERS
+
+
+@scenario
 async def test_a_write_without_an_answer_is_not_repeated(world):
     master, slave = await world.federate(2)
     await master("hook.allocate", "NAME=h TYPE=api CALL=one.user.allocate COMMAND=a")

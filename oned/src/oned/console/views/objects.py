@@ -62,7 +62,8 @@ class ObjectView(View):
         may_manage = call.may(needed)
         if may_manage and "shared_with" in shown:
             shown["users"] = audience.describe(call, stored) or ["nobody"]
-        if may_manage and self.SHOWS_USE:
+        is_backup = isinstance(stored, Image) and stored.is_backup
+        if may_manage and self.SHOWS_USE and not is_backup:
 
             async def describe(own: Call) -> str:
                 """Describe the object's dependents; "" if it has none."""
