@@ -95,8 +95,8 @@ def test_from_an_ssh_key_to_a_restored_backup(demo, marketplace, visit):
     assert found("TEMPLATE/DISK/SIZE")[1:] == ["2048"]
 
     open_link("Backups")
-    tenant.sees("Left out")
-    tenant.fill_in("Change backup settings", {"Include volatile disks": "YES"}, "Change settings")
+    tenant.fill_in("Change backup settings", {"Backups to keep": "3"}, "Change settings")
+    tenant.sees("The last 3")
     tenant.fill_in("Back up", {"Backup datastore": "vault"})
     tenant.sees("Ready")
     tenant.inspect("day-backups")

@@ -251,7 +251,12 @@ class Steps:
     # --- owners, schedules and power ---------------------------------------------------
 
     def chown(self, vm: Vm) -> None:
+        """The backups go back to their owners, so that KEEP_LAST meets some of other users."""
+        ids = [int(it.text or 0) for it in vm.xml.iterfind("BACKUPS/BACKUP_IDS/ID")]
+        owners = {oid: number(self._tables.images[oid], "UID") for oid in ids}
         self._call("vm.chown", vm.oid, self._chance.choice(_OWNERS), -1)
+        for oid, owner in owners.items():
+            self._call("image.chown", oid, owner, -1)
 
     def schedule(self, vm: Vm) -> None:
         (disk, snapshot), verb = self._some_snapshot(vm), self._chance.choice(("revert", "delete"))

@@ -51,7 +51,7 @@ async def test_a_tenant_creates_changes_and_deletes_a_job(alice, one):
     assert (job["keep_last"], job["datastore_name"], job["next_run"] % DAY) == (7, "vault", 84600)
     assert -60 < job["next_run"] - time.time() <= DAY
     assert (await read(alice, "vm-backups", id=0))["visible_job"]["next_run"] == job["next_run"]
-    assert "in a backup job" in (await submit(alice, "vm-backup", 0))["error"]
+    assert (await describe(alice, "vm-backup", 0))["fields"]
     assert "already in" in (await submit(alice, "backupjob-create", BACKUP_VMS="0"))["error"]
 
     await one("backupjob.update", 0, "EXECUTION=PARALLEL", 1)
@@ -72,6 +72,19 @@ async def test_a_tenant_creates_changes_and_deletes_a_job(alice, one):
     assert (await read(alice, "vm-backups", id=0))["job"] == -1
 
 
+async def test_a_job_covers_all_vms_and_sets_only_what_was_chosen(alice, one):
+    await accepted(alice, "backupjob-create", ALL_VMS="YES", MODE="INCREMENT")
+    template = (await one("backupjob.info", 0)).TEMPLATE
+    assert template["BACKUP_VMS"] == "ALL"
+    assert not {"FS_FREEZE", "BACKUP_VOLATILE"} & template.keys()
+    job = await read(alice, "backupjob", id=0)
+    assert (await read(alice, "vm-backups", id=0))["next_own"] == job["next_run"]
+    assert (await submit(alice, "backupjob-add-vms", JOB="0", BACKUP_VMS="0"))["field"] == "JOB"
+    await accepted(alice, "backupjob-edit", 0, ALL_VMS="NO", BACKUP_VMS="1", MODE="")
+    job = await read(alice, "backupjob", id=0)
+    assert (job["covers_all"], job["vms"], job["is_incremental"]) == (False, 1, None)
+
+
 async def test_bad_answers_are_refused_at_their_fields(alice):
     for field, answers in {
         "BACKUP_VMS": ("", "3", "99", "x"),
@@ -86,12 +99,10 @@ async def test_bad_answers_are_refused_at_their_fields(alice):
     assert (await read(alice, "backupjobs"))["total"] == 0
 
 
-async def test_forms_say_which_backups_are_deleted_or_refused(alice, one, database):
+async def test_forms_say_which_backups_are_deleted(alice, database):
     add_backup(database, 0, 1, DAY)
-    await one("vm.schedadd", 0, "SCHED_ACTION=[ACTION=backup, ARGS=100, TIME=+9000]")
     form = await describe(alice, "backupjob-create", BACKUP_VMS="0")
     assert not form["warning"]
-    assert "scheduled backups of web" in form["notes"][-1]
     assert "last 7" in (await describe(alice, "backupjob-create", BACKUP_VMS="1"))["warning"]
     await accepted(alice, "backupjob-create", BACKUP_VMS="1")
     for kept, warns in (("6", True), ("7", False), ("0", False)):
@@ -190,10 +201,8 @@ async def test_forms_say_when_a_change_of_rights_stops_backups(admin, alice, one
 
 async def test_a_new_owner_is_led_out_of_the_former_owners_job(admin, alice, one):
     await accepted(admin, "backupjob-create", BACKUP_VMS="0")
-    assert "Run now" not in (await submit(alice, "vm-backup", 0))["error"]
     await one("backupjob.chown", 0, await one("user.allocate", "bob", "a-secret", "core", [1]), 1)
     assert (await read(alice, "vm-backups", id=0))["may_join"]
-    assert "Back up nightly" in (await submit(alice, "vm-backup", 0))["error"]
     form = await describe(alice, "backupjob-add-vms", BACKUP_VMS="0")
     assert "takes web from a job" in form["notes"][-1]
     await accepted(alice, "backupjob-add-vms", BACKUP_VMS="0")

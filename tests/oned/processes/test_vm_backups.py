@@ -75,12 +75,20 @@ def test_vms_are_backed_up_and_restored(zone, typed):
     typed("onebackupjob chmod nightly 640")
     typed("onebackupjob chown nightly ann")
     typed("onebackupjob lock nightly")
-    assert "locked" in typed.run("onebackupjob backup nightly")[2]
+    assert "locked" in typed.run("onebackupjob priority nightly 60")[2]
     typed("onebackupjob unlock nightly")
     (job,) = one.backupjobpool.info(-2, -1, -1).BACKUPJOB
     assert (job.UNAME, job.PERMISSIONS.GROUP_U, job.SCHED_ACTIONS.ID) == ("ann", 1, [])
     typed("onebackupjob delete nightly")
     assert one.vm.info(1).BACKUPS.BACKUP_CONFIG.BACKUP_JOB_ID is None
+
+    zone.up()
+    typed("onebackupjob create --name all --vms all -d vault")
+    typed("onebackupjob backup all")
+    zone.kill(zone.leader())
+    zone.leader()
+    until(lambda: one.backupjob.info(1).UPDATED_VMS.ID, [0, 1, 2])
+    assert [len(one.vm.info(it).BACKUPS.BACKUP_IDS.ID) for it in (1, 2)] == [3, 2]
 
 
 def test_the_next_leader_completes_the_members_of_a_large_job(zone, typed):

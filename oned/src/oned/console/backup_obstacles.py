@@ -6,6 +6,7 @@ are checked as in ``oned.resources.vms.methods.backup_queue``; disks, free space
 """
 
 from collections.abc import Iterable
+from functools import cached_property
 
 from oned.console import backup_facts
 from oned.console.backup_facts import VmFacts
@@ -18,12 +19,14 @@ from oned.model.calls import access, wording
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.pools.objects import PoolObject
+from oned.resources.backups.job_runs.members import FOR_ALL
 from oned.resources.datastores import Datastore
 from oned.resources.settings.backup_settings import Backups
 from oned.resources.vm_sets.backupjobs.attributes import DATASTORE_ID
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.attributes.schedules import BACKUP
+from oned.resources.vms.backups import locks
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.backup import BackUp
 from oned.resources.vms.schedules import reading
@@ -76,7 +79,7 @@ class Obstacles:
         uid = vm.header.uid if action.uid == OWNER else action.uid
         if runner := self._runner(uid, action.egid):
             right = lifecycle.right(runner, "sched-action")
-            if not self._may(runner, check := access.needs(right, vm.header, Vm.KIND)):
+            if not self._may(runner, check := locks.check(right, vm.header, Vm.KIND)):
                 lacks_right = "The schedule's author may not manage this VM."
                 return "The VM is locked." if check.blocked else lacks_right
         try:
@@ -88,8 +91,8 @@ class Obstacles:
     def plan(self, vm: VmFacts) -> dict[str, object]:
         """Return the ``obstacle`` to a VM's next backup, without revealing a hidden job.
 
-        ``next_own`` is the time of its next scheduled backup outside a job, preferably one without
-        an obstacle, or None. ``may_join`` says that another job could take the VM.
+        ``next_own`` is the time of its next backup by a schedule or a job for all VMs, preferably
+        one without an obstacle, or None. ``may_join`` says that another job could take the VM.
         """
         call = self._call
         if job := call.peek(BackupJob, vm.job):
@@ -103,8 +106,20 @@ class Obstacles:
             (self.of_schedule(action, vm) or _of_state(vm), action.time)
             for action in _scheduled_backups(call, vm.header.oid)
         ]
+        runs += [
+            (self.of_member(job, vm), time)
+            for job, time in self._for_all
+            if self.has_claim(job, vm)
+        ]
         obstacle, time = min(runs) if runs else ("", None)
         return {"obstacle": obstacle, "next_own": time, "may_join": True}
+
+    @cached_property
+    def _for_all(self) -> list[tuple[BackupJob, int]]:
+        """The scheduled jobs that cover all VMs, each with the time of its next run."""
+        call = self._call
+        jobs = BackupJob.load_all(call.reader, {row.job for row in FOR_ALL.find(call.reader)})
+        return [(job, time) for job in jobs if (time := backup_facts.next_run(call, job))]
 
     def _of_runner(self, who: str, uid: int, egid: int, store_id: int) -> str:
         """Return why the user ``uid``, called ``who``, cannot back up to a datastore.

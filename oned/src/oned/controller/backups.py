@@ -2,6 +2,7 @@
 
 import asyncio
 
+from oned.resources.backups.job_runs import members
 from oned.resources.vms.backups import moves
 from oned.resources.vms.backups.queue_order import Turns
 from oned.resources.vms.backups.rows import BACKUPS
@@ -56,18 +57,23 @@ class BackupQueue:
     async def run(self) -> None:
         """Start each queued backup when it is its turn, until cancelled.
 
-        A disabled zone starts none.
+        It also queues the next VMs of the jobs that cover all. A disabled zone does neither.
         """
         while True:
             self._has_changed.clear()
-            self._is_empty = not BACKUPS.find(self._services.database.reader, limit=1)
+            reader = self._services.database.reader
+            due = members.FOR_ALL.find(reader, has_room=1, limit=1)
+            self._is_empty = not BACKUPS.find(reader, limit=1)
             if self._services.zone_disabled:
                 self._has_changed.set()
-            elif (
-                not self._is_empty and (oid := self._changes.read(self._turns.next_vm)) is not None
-            ):
-                await self._changes.decide(backup_queue.visit, oid)
-                await asyncio.sleep(0)
-                continue
+            else:
+                for row in due:
+                    await self._changes.decide(members.advance, row.job)
+                oid = None if self._is_empty else self._changes.read(self._turns.next_vm)
+                if oid is not None:
+                    await self._changes.decide(backup_queue.visit, oid)
+                if due or oid is not None:
+                    await asyncio.sleep(0)
+                    continue
             await asyncio.sleep(PAUSE_SECONDS)
             await self._has_changed.wait()

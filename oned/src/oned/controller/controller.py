@@ -53,6 +53,7 @@ from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
 from oned.resources.backups.job_runs import schedules as job_schedules
+from oned.resources.backups.job_runs.members import FOR_ALL
 from oned.resources.checks.methods import CHECK_HOST, Request
 from oned.resources.datastores import Datastore
 from oned.resources.hooks.queue import QUEUE
@@ -93,7 +94,7 @@ FOLLOWED = frozenset(
         FENCES.name,
         RUNNING.name,
         SCHEDULES.name,
-        *(BACKUPS.name, MOVES.name, BackupJob.KIND.table, JOB_SCHEDULES.name),
+        *(BACKUPS.name, FOR_ALL.name, MOVES.name, BackupJob.KIND.table, JOB_SCHEDULES.name),
         QUEUE.name,
         *network_updater.TABLES,
         *firewalls.TABLES,
@@ -226,7 +227,7 @@ class _Leadership:
         elif change.table == BackupJob.KIND.table:
             self._job_timetable.vm_changed(int(change.key or 0))
             self._backups.zone_changed()
-        elif change.table == BACKUPS.name:
+        elif change.table in (BACKUPS.name, FOR_ALL.name):
             self._backups.rows_changed()
         elif change.table == MOVES.name:
             self._backups.moves_changed()

@@ -11,6 +11,7 @@ from oned.fsck.references import IMAGE_VMS, REFERENCES, is_backup
 from oned.model.tables.repairs import SetMember, SetText
 
 _QUEUE = "vm_backups"
+_DEFERRED = "backups_deferred"
 _MOVES = "backupjob_moves"
 
 
@@ -20,6 +21,8 @@ def check(content: Content) -> Iterator[Finding]:
     yield from content.orphans(_QUEUE, "job", JOB, only="job >= 0")
     yield from content.orphans("backup_requesters", "vm", VM)
     yield from content.orphans("backup_failures", "vm", VM)
+    yield from content.orphans(_DEFERRED, "job", JOB)
+    yield from content.orphans("backupjobs_for_all", "job", JOB)
     yield from _check_queue(content)
     begun = defaultdict[int, set[int]](set)
     images = {
@@ -76,6 +79,8 @@ def _check_queue(content: Content) -> Iterator[Finding]:
     queued = defaultdict[tuple[int, str], set[int]](set)
     for vm, job_id, image in content.select(_QUEUE, "vm, job, image"):
         queued[job_id, "OUTDATED_VMS" if image < 0 else "BACKING_UP_VMS"].add(vm)
+    for vm, job_id in content.select(_DEFERRED, "vm, job"):
+        queued[job_id, "OUTDATED_VMS"].add(vm)
     for oid, job in content.pools[JOB].items():
         for path in ("OUTDATED_VMS", "BACKING_UP_VMS"):
             for vm in sorted(queued[oid, path] ^ job.ids(path)):

@@ -105,7 +105,8 @@ def register(registry: Registry) -> None:
 def owned(call: Call, uid: int) -> Steps[list[Owned]]:
     """List a user's objects, without DONE VMs: those keep their owner for the accounting."""
     objects: list[Owned] = []
-    for resource in RESOURCES:
+    # VMs come last, so that their backups and jobs have moved before them.
+    for resource in sorted(RESOURCES, key=lambda each: each is vms.RESOURCE):
         objects += (more := _of_kind(call.reader, resource, uid))
         yield QUERY * (1 + len(more))
     return objects

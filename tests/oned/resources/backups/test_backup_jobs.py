@@ -8,7 +8,7 @@ import pytest
 from oned.config.settings import BackupSettings
 from oned.model.access.callers import Caller
 from oned.model.calls.failures import Failure
-from oned.resources.backups.job_runs import schedules
+from oned.resources.backups.job_runs import members, schedules
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups import moves
 from oned.resources.vms.backups.rows import BACKUPS
@@ -16,7 +16,7 @@ from oned.resources.vms.methods import due_actions
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES
 from tests.oned.resources.support.backup_zone import VAULT, Backups, text
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, decided
+from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, decided
 
 HOUR = 3600
 
@@ -45,10 +45,15 @@ class Jobs(Backups):
         found = {it: self.shown(f"{it}_VMS/ID", "backupjob", oid) for it in names}
         return {name: list(map(int, ids)) for name, ids in found.items() if ids}
 
+    def advance(self):
+        """Queue the next VMs of the jobs that cover all, as the leader does."""
+        while due := members.FOR_ALL.find(self, has_room=1):
+            self.decide(members.advance, due[0].job)
+
     def rounds(self):
         """Return the VMs that start together, until none waits."""
         started = []
-        while vms := self.visit():
+        while vms := self.advance() or self.visit():
             started.append(vms)
             self.finish()
         return started
@@ -65,7 +70,7 @@ def zone():
 def test_a_job_backs_up_its_vms_in_turn_with_its_settings(zone):
     zone.job("2,0", "MODE=increment KEEP_LAST=2")
     assert zone.shown("PRIORITY|TEMPLATE/*", "backupjob") == [
-        *("50", "2,0", "NO", str(VAULT), "SEQUENTIAL", "NONE", "CBT", "2", "INCREMENT")
+        *("50", "2,0", str(VAULT), "SEQUENTIAL", "2", "INCREMENT")
     ]
     zone.do("backup", 0)
     assert (zone.visit(), zone.lists()) == ([2], {"OUTDATED": [0], "BACKING_UP": [2]})
@@ -139,8 +144,6 @@ def test_a_vm_is_in_one_job_until_it_is_taken_out(zone):
     zone.job("0,1")
     with pytest.raises(Failure, match="already in Backup Job 0"):
         zone.job("1,2")
-    with pytest.raises(Failure, match="part of Backup Job ID 0"):
-        zone.back_up(1)
     zone.do("backup", 0), zone.visit()
     zone.do("update", 0, text('BACKUP_VMS="0,2"'), 1)
     zone.do("rename", 0, "nightly")
@@ -326,8 +329,6 @@ def test_vms_join_and_leave_a_large_job_in_several_entries(zone, monkeypatch):
     assert jobs() == [0, -1, -1, -1]
     with pytest.raises(Failure, match="already in Backup Job 0"):
         zone.job("3")
-    with pytest.raises(Failure, match="part of Backup Job ID 0"):
-        zone.back_up(3)
     zone.decide(moves.advance)
     assert jobs() == [0, 0, -1, -1]
     zone.admin("vm.action", "terminate", 3), zone.finish()
@@ -344,6 +345,98 @@ def test_the_entry_of_a_job_has_a_few_of_its_large_vms(zone):
         zone.admin("vm.update", vm, text(f"X={'x' * 200_000}"), 1)
     _, changes = decided(zone, ALICE, "one.backupjob.allocate", text('NAME=j BACKUP_VMS="0,1,2,3"'))
     assert sum("vm_pool" in each.sql for each in changes) == 1
+
+
+def test_a_job_overrides_only_what_it_sets_and_only_in_its_runs(zone):
+    zone.configure("FS_FREEZE=AGENT, KEEP_LAST=10")
+    own = zone.shown("BACKUPS/BACKUP_CONFIG/*")
+    zone.do("backup", zone.job("0", "KEEP_LAST=2 DISK_IDS=7")), zone.rounds()
+    zone.do("update", 0, text("FS_FREEZE=SUSPEND"), 1)
+    zone.do("backup", 0), zone.rounds(), zone.back_up()
+    captures = [it for it in zone.works if it["action"] == "capture"]
+    assert [(it["freeze"], len(it["disks"])) for it in captures] == [
+        *(("AGENT", 1), ("SUSPEND", 1), ("AGENT", 1))
+    ]
+    zone.do("delete", 0)
+    assert zone.shown("BACKUPS/BACKUP_CONFIG/*") == own
+
+
+def test_a_backup_on_demand_spares_the_chain_of_a_job(zone):
+    zone.do("backup", zone.job("0", "MODE=INCREMENT")), zone.rounds()
+    zone.configure("FS_FREEZE=AGENT"), zone.back_up()
+    zone.do("backup", 0), zone.rounds()
+    first, own, second = (it for it in zone.works if it["action"] == "capture")
+    assert own["spared"] == second["parent"] == first["label"]
+    assert zone.chains() == [[0, 1], []]
+
+
+@pytest.mark.parametrize("is_job_first", [True, False])
+def test_a_job_waits_for_a_backup_on_demand(zone, is_job_first):
+    zone.job("0")
+    calls = [("backupjob.backup", 0), ("vm.backup", 0, VAULT, False)]
+    for call in calls if is_job_first else reversed(calls):
+        zone.admin(*call)
+    assert zone.lists() == {"OUTDATED": [0]}
+    zone.finish(), zone.rounds()
+    assert (zone.lists(), len(zone.backups())) == ({"UPDATED": [0]}, 2)
+
+
+@pytest.mark.parametrize("verb", ["cancel", "delete"])
+@pytest.mark.parametrize("vms", ["0,1", "ALL"])
+def test_an_ended_run_leaves_no_backup_waiting(zone, vms, verb):
+    zone.admin("vm.backup", 0, VAULT, False)
+    zone.do("backup", zone.job(vms)), zone.advance()
+    zone.do(verb, 0), zone.finish()
+    assert (zone.rounds(), len(zone.backups())) == ([], 1)
+
+
+def test_locks_stop_no_backup(zone):
+    zone.job("0")
+    zone.admin("vm.lock", 0, 1, False), zone.do("lock", 0, 1, False)
+    zone.do("backup", 0), zone.rounds(), zone.back_up()
+    with pytest.raises(Failure, match="MANAGE VM"):
+        zone(ALICE, "one.vm.schedadd", 0, text("SCHED_ACTION=[ACTION=terminate, TIME=+0]"))
+    zone(ALICE, "one.vm.schedadd", 0, text(f"SCHED_ACTION=[ACTION=backup, ARGS={VAULT}, TIME=+0]"))
+    zone.decide(due_actions.run_due, METHODS, 0), zone.rounds()
+    assert len(zone.backups()) == 3
+
+
+class TestAJobForAllVms:
+    def test_it_covers_what_its_owner_may_manage_when_it_runs(self, zone):
+        zone.job("all"), zone.job("1")
+        later, foreign = zone.boot(), zone.boot(disks="", caller=ONEADMIN)
+        zone.vm("", ALICE)  # It is never deployed.
+        zone.give(zone.tenant("carol"), 2)
+        zone.admin("vm.chmod", 2, 1, 1, 0, 1, 0, 0, 0, 0, 0)
+        zone.do("backup", 1), zone.do("backup", 0), zone.rounds()
+        assert (zone.lists(0), zone.lists(1)) == ({"UPDATED": [0, 1, 3, later]}, {"UPDATED": [1]})
+        assert zone.shown("BACKUPS/*/*", "vm", foreign) == []
+        assert not BackupJob.load(zone, 0).is_running
+
+    def test_it_queues_a_few_at_a_time(self, zone, monkeypatch):
+        monkeypatch.setattr(members, "WINDOW", 1)
+        zone.do("backup", zone.job("ALL"))
+        with pytest.raises(Failure, match="pending backups in progress"):
+            zone.do("backup", 0)
+        zone.advance()
+        assert zone.queued() == [(0, 0)]
+        assert zone.rounds() == [[0], [1], [2], [3]]
+
+    def test_it_shows_and_retries_failures_but_forgets_ended_vms(self, zone):
+        zone.do("backup", zone.job("ALL")), zone.advance()
+        zone.admin("vm.action", "suspend", 1), zone.admin("vm.action", "terminate", 2)
+        zone.finish(), zone.rounds()
+        assert zone.lists() == {"UPDATED": [0, 3], "ERROR": [1]}
+        zone.admin("vm.action", "resume", 1), zone.finish()
+        zone.do("retry", 0), zone.rounds()
+        assert zone.lists() == {"UPDATED": [0, 1, 3]}
+
+    def test_it_says_that_its_owner_is_disabled(self, zone):
+        zone.job("ALL", "SCHED_ACTION=[TIME=+0]")
+        zone.admin("user.enable", ALICE.uid, False)
+        zone.decide(schedules.run_due, 0)
+        assert zone.rounds() == []
+        assert "disabled" in zone.shown("TEMPLATE/ERROR", "backupjob")[0]
 
 
 class TestATokenForOneGroup:

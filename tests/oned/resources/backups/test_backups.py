@@ -50,7 +50,7 @@ def zone(empty):
 def test_a_full_backup_is_an_image_of_the_vms_owner(empty):
     empty.boot(disks="DISK=[IMAGE=linux] DISK=[IMAGE=cd] DISK=[TYPE=fs, SIZE=5] DISK=[IMAGE=data]")
     empty.admin("vm.backup", 0, VAULT, False)
-    assert empty.charged() == (1, 512)
+    assert empty.charged() == (1, 517)
     assert empty.answer() == "capture"
     assert (empty.state(), empty.shown("BACKUPS/BACKUP_IDS/ID")) == (State.BACKUP, [])
     empty.answer(details={"source": (source := "0123abcd")})
@@ -59,7 +59,7 @@ def test_a_full_backup_is_an_image_of_the_vms_owner(empty):
     assert empty.shown(
         "UNAME|NAME|TYPE|PERSISTENT|SOURCE|STATE|VMS/ID|BACKUP_DISK_IDS/ID|BACKUP_INCREMENTS/*",
         *("image", FIRST),
-    ) == ["alice", "0 14-Nov 22.13.20", "6", "1", source, "1", "0", "0", "3"]
+    ) == ["alice", "0 14-Nov 22.13.20", "6", "1", source, "1", "0", "0", "2", "3"]
     assert empty.rows("SELECT * FROM open_orders") == BACKUPS.find(empty) == []
     empty.admin("image.delete", FIRST, False)
     assert empty.finish() == ["delete-backups"]
@@ -117,7 +117,7 @@ BREAKS = {
     "restore": [_call("vm.action", "poweroff", 0), _call("vm.restore", 0, FIRST, -1, -1)],
     "recreate": [_call("vm.recover", 0, RECREATE), _call("vm.deploy", 0, 0, False, -1, "")],
     "mode": [lambda it: it.configure("MODE=FULL"), lambda it: it.configure("MODE=INCREMENT")],
-    "owner": [_call("vm.chown", 0, 0, -1)],
+    "owner": [_call("image.chown", FIRST, 0, -1)],
 }
 
 
@@ -302,14 +302,10 @@ def test_the_settings_are_shown_as_opennebula_does(empty):
     empty.boot("BACKUP_CONFIG=[MODE=increment, KEEP_LAST=3]")
     assert empty.shown("USER_TEMPLATE/*") == []
     assert empty.shown("BACKUPS/BACKUP_CONFIG/*") == [
-        *("NO", "NONE", "-1", "CBT", "NO", "3", "-1", "INCREMENT")
+        *("YES", "NONE", "-1", "CBT", "NO", "3", "-1", "INCREMENT")
     ]
     empty.configure("FS_FREEZE=agent, INCREMENTAL_BACKUP_ID=1, BACKUP_JOB_ID=1")
     assert empty.shown(".//FS_FREEZE|.//INCREMENTAL_BACKUP_ID|.//BACKUP_JOB_ID") == ["AGENT", "-1"]
-    empty.boot(INCREMENTAL.replace("]", ", BACKUP_VOLATILE=YES]"), "DISK=[TYPE=fs, SIZE=1]")
-    assert empty.shown(".//MODE", "vm", 1) == ["FULL"]
-    with pytest.raises(Failure, match="cannot use backup increment mode, disk 0 is a raw file"):
-        empty.configure("MODE=INCREMENT", 1)
 
 
 @pytest.mark.parametrize(

@@ -13,10 +13,11 @@ from oned.resources.backups import chains
 from oned.resources.datastores import unverified
 from oned.resources.hosts import reports
 from oned.resources.images import Image, State
+from oned.resources.vms.methods import due_actions
 from oned.resources.vms.model import Vm
 from oned.resources.vms.records import building, envelope
 from tests.oned.resources.support.backup_zone import INCREMENTAL, RESTIC, VAULT, text
-from tests.oned.resources.support.decisions import ALICE
+from tests.oned.resources.support.decisions import ALICE, METHODS
 from tests.oned.resources.support.life_cycle import REPORT
 from tests.oned.resources.support.restored_backups import RestoredBackups
 
@@ -63,10 +64,10 @@ def test_a_merged_chain_is_not_ready_until_it_is_reclaimed_and_then_continues(zo
     assert len(zone.files()) == 2
 
 
-def test_a_chain_that_agrees_continues_after_the_survey_for_which_jobs_wait(zone):
+def test_a_chain_that_agrees_continues_after_the_survey_for_which_the_queue_waits(zone):
     zone.restore(zone.save())
-    job = text(f"NAME=job BACKUP_VMS=0 DATASTORE_ID={VAULT} MODE=INCREMENT KEEP_LAST=2")
-    zone.admin("backupjob.backup", zone.admin("backupjob.allocate", job))
+    zone.admin("vm.schedadd", 0, text(f"SCHED_ACTION=[ACTION=backup, ARGS={VAULT}, TIME=+0]"))
+    zone.decide(due_actions.run_due, METHODS, 0)
     assert zone.visit() == []
     assert zone.survey() == chains.awaited(zone) == []
     zone.visit()

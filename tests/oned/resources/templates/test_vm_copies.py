@@ -282,7 +282,7 @@ def test_a_copy_starts_without_a_group_that_its_user_may_not_use(zone, copy):
 def test_a_saved_vm_keeps_an_empty_selection_of_disks(zone):
     zone.launch(f"{DISK} {DISK} BACKUP_CONFIG=[DISK_IDS=1]")
     zone.complete("detach", 1)
-    assert zone.instantiate(zone.saved()).backups.config["DISK_IDS"] == "NONE"
+    assert zone.instantiate(zone.saved()).backups.disk_ids == ()
 
 
 def test_a_vm_with_any_template_id_is_saved(zone):

@@ -60,7 +60,7 @@ async def discard(attempt: Attempt, work: Capture) -> Result:
     await backup.instant.settle()
     await attempt.check()
     await attempt.system.remove(work["staging"])
-    await backup.sweep(keep=tracking.checkpoint(work["parent"]))
+    await backup.sweep(keep=backup.kept)
     return {"outcome": "done"}
 
 
@@ -78,7 +78,12 @@ async def wait(attempt: Attempt, work: Await) -> Result:
 
 
 class _Capture:
-    """The steps of one capture. ``is_live`` means that the guest is running."""
+    """The steps of one capture.
+
+    Attributes:
+        is_live: the guest is running.
+        kept: the earlier checkpoint that must stay: the parent's, or the one to spare.
+    """
 
     def __init__(self, attempt: Attempt, work: Capture, *, is_live: bool) -> None:
         self._attempt = attempt
@@ -93,6 +98,7 @@ class _Capture:
             may_pause=work.get("may_pause", False),
         )
         self._name, self._since = map(tracking.checkpoint, (work["label"], work["parent"]))
+        self.kept = self._since or tracking.checkpoint(work.get("spared", ""))
         self._directory = backups.staged(work["staging"], work["vm"])
         self._tracks = work["tracks"]
         self._copies: dict[Tracked, str] = {}
@@ -119,7 +125,7 @@ class _Capture:
         Return False, with only the checkpoints removed, if a disk lacks a valid checkpoint of the
         parent. Change tracking is turned off if a disk does not support it.
         """
-        by_disk = await self.sweep(keep=self._since)
+        by_disk = await self.sweep(keep=self.kept)
         staging = self._work["staging"]
         if self._since and not all(
             checkpoints and checkpoints.get(self._since) for checkpoints in by_disk
@@ -167,7 +173,7 @@ class _Capture:
         await attempt.note("size", await attempt.interruptible(write()))
 
     async def finish(self) -> None:
-        """End libvirt's backup job, and remove all backup checkpoints unless the order tracks
+        """End libvirt's backup job, and remove this backup's checkpoint unless the order tracks
         changes.
 
         With tracking, the parent's checkpoint stays too: it is needed again if this backup is not
@@ -175,7 +181,7 @@ class _Capture:
         """
         await self.instant.end_job()
         if not self._work["tracks"]:
-            await self.sweep(keep="")
+            await self.sweep(keep=self.kept)
 
     async def _complete(self, state: Mapping[str, bytes]) -> int:
         """Write the VM's description, any recovery record and any firmware file beside the copied

@@ -56,6 +56,7 @@ class _FirmwareOptions(TpmKeys, total=False):
 
 class _CaptureOptions(_FirmwareOptions, total=False):
     may_pause: bool
+    spared: str
 
 
 class Capture(_CaptureOptions):
@@ -70,6 +71,7 @@ class Capture(_CaptureOptions):
         is_live: the guest must be running, and otherwise off.
         freeze: NONE, AGENT or SUSPEND.
         may_pause: pause the guest briefly if one command cannot capture all disks.
+        spared: the checkpoint of a chain that this backup is no part of, and must not end.
 
     ``discard-capture`` ends the copy and deletes all that it has left.
     """

@@ -19,6 +19,8 @@ def outcome(job: _Element, queued: frozenset[int]) -> tuple[str, str]:
 
     VMs that have left the job do not count. A cancelled backup counts as failed.
     """
+    if job.findtext("TEMPLATE/BACKUP_VMS") == "ALL":
+        return _outcome_for_all(job)
     wanted = queued & _members(job)
     missing = wanted - _listed(job, "UPDATED_VMS")
     text = f"{len(wanted) - len(missing)} of {len(wanted)} VMs backed up"
@@ -27,6 +29,15 @@ def outcome(job: _Element, queued: frozenset[int]) -> tuple[str, str]:
     if missing:
         return "failed", f"{text}: {job.findtext('TEMPLATE/ERROR') or 'It was cancelled'}"
     return "done", text if wanted else "no backup to wait for"
+
+
+def _outcome_for_all(job: _Element) -> tuple[str, str]:
+    """Return the outcome of a job that covers all VMs. It finds them only as it runs."""
+    text = f"{len(_listed(job, 'UPDATED_VMS'))} VMs backed up"
+    if job.xpath("NEXT_VM | OUTDATED_VMS/ID | BACKING_UP_VMS/ID"):
+        return "open", text
+    error = job.findtext("TEMPLATE/ERROR")
+    return ("failed", f"{text}: {error}") if error else ("done", text)
 
 
 def _members(job: _Element) -> frozenset[int]:

@@ -20,11 +20,10 @@ from oned.model.access.permissions import Right
 from oned.model.calls import failures
 from oned.model.common.verbs import APPEND
 from oned.resources.settings.backup_settings import FIELDS, Backups
-from oned.resources.vm_sets.backupjobs.model import VMS, BackupJob
+from oned.resources.vm_sets.backupjobs.model import ALL, VMS, BackupJob
 from oned.resources.vms.attributes import schedules
-from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES, End, Repeat
+from oned.resources.vms.schedules.model import JOB_SCHEDULES, End, Repeat
 from oned.template import Vector, types
-from oned.transactions.fair_scheduling import pause
 
 _CLOCK = re.compile("([01][0-9]|2[0-3]):([0-5][0-9])")
 _NEW = "new"
@@ -89,6 +88,14 @@ class _ChoosesVms(Form):
         members = set(self.job.vms)
         return [oid for oid in VMS.read(self.typed.get("BACKUP_VMS", ""), ()) if oid not in members]
 
+    def _vm_fields(self) -> Iterator[Field]:
+        """Ask whether the job covers all VMs, and otherwise which."""
+        hint = "All that the job's owner may manage, also those that are created later."
+        default = types.BOOLEAN.format(self.job.covers_all)
+        yield Field("ALL_VMS", "All VMs", types.BOOLEAN, default, hint)
+        if not types.BOOLEAN.read(self.typed.get("ALL_VMS", default), False):
+            yield self._vms_field()
+
     def _vms_field(self) -> Field:
         """Build the field with a checkbox for each of the job's VMs, and for the newest others."""
         listed = options_of(self.viewer, *POOLS["vms"].method, is_stored=True)
@@ -116,7 +123,7 @@ class _ChoosesVms(Form):
         """Ask for the job's datastore and backup settings."""
         datastore = backup_datastore(self.viewer, self.job.template.get("DATASTORE_ID"))
         yield replace(datastore, supplies=())
-        yield from setting_fields(self.job.settings)
+        yield from setting_fields(self.job.settings, of_job=True)
 
     def _check_choices(self) -> None:
         """Raise ``Refused`` if a newly chosen VM or the datastore is missing or not visible.
@@ -133,33 +140,22 @@ class _ChoosesVms(Form):
         """Return a warning if existing backups come under a new limit, or else ""."""
         former = Backups(self.job.settings).keep_last
         kept = self.number("KEEP_LAST") if "KEEP_LAST" in self.asked else former
-        is_lowered = bool(self.job.vms) and not 0 < former <= kept
+        is_lowered = self.job.oid >= 0 and not 0 < former <= kept
         if kept > 0 and (is_lowered or any(vm.images for vm in self.joining.values())):
             return (
-                f"Each run deletes all but the last {kept:,} of a VM's backups, including those"
-                " that exist now."
+                f"Each run deletes all but the last {kept:,} of this job's backups of a VM, which"
+                " may include some that exist now."
             )
         return ""
 
     async def forecast(self, _call: ApiCall) -> list[str]:
         """Return notes on the time of the runs, and on what changes for the joining VMs."""
         notes = [_time_note(self)] if "TIME" in self.asked else []
-        if self.joining:
-            notes.append("Only the job will back up these VMs, and its settings replace theirs.")
-            if self.job.oid >= 0 and self.job.uid != self.viewer.uid:
-                notes.append(f"It fails for VMs that its owner, {self.job.uname}, may not manage.")
+        if self.joining and self.job.oid >= 0 and self.job.uid != self.viewer.uid:
+            notes.append(f"It fails for VMs that its owner, {self.job.uname}, may not manage.")
         leaving = [oid for oid, vm in self.joining.items() if vm.job not in (-1, self.job.oid)]
         if names := await Names(self.viewer).summary("vm", leaving):
             notes.append(f"This takes {names} from a job whose owner has lost access.")
-        reader = self.viewer.services.database.reader
-        scheduled = []
-        for oid in self.joining:
-            actions = SCHEDULES.find(reader, vm=oid)
-            if any(action.action == schedules.BACKUP and action.is_pending for action in actions):
-                scheduled.append(oid)
-            await pause()
-        if names := await Names(self.viewer).summary("vm", scheduled):
-            notes.append(f"Delete the scheduled backups of {names}: they will be refused.")
         return notes
 
 
@@ -172,12 +168,14 @@ class CreateJob(_ChoosesVms):
         """Ask for the job's name, time of day, VMs, datastore and settings."""
         yield name_field(free_name(self.viewer, BackupJob.KIND, "nightly"))
         yield _TIME
-        yield self._vms_field()
+        yield from self._vm_fields()
         yield from self._setting_fields()
 
     def call(self) -> ApiCall:
         """Build the call that creates the job with its daily schedule."""
         template = self.template("NAME", "BACKUP_VMS", "DATASTORE_ID", *FIELDS)
+        if self.flag("ALL_VMS"):
+            template.set("BACKUP_VMS", ALL)
         template.add(schedules.NAME, Vector(_daily_schedule(self)))
         self._check_choices()
         return ApiCall("one.backupjob.allocate", template.to_text())
@@ -205,16 +203,16 @@ class AddVms(CreateJob):
             raise Refused("JOB", "There is no such backup job that you may use")
         return self.viewer.call().load_authorized(BackupJob, oid, Right.USE, lock=False)
 
-    def _vms_field(self) -> Field:
-        """Build the hidden field that holds the VMs' IDs."""
-        return Field("BACKUP_VMS", "VMs", VMS, is_required=True, control="hidden")
+    def _vm_fields(self) -> Iterator[Field]:
+        """Yield the hidden field that holds the VMs' IDs."""
+        yield Field("BACKUP_VMS", "VMs", VMS, is_required=True, control="hidden")
 
     def fields(self) -> Iterator[Field]:
         """Ask for the job, and for its settings if it is new."""
         jobs = options_of(self.viewer, "one.backupjobpool.info", is_stored=True)
         options = [Option(_NEW, "A new job"), *jobs]
         yield Field("JOB", "Backup job", is_required=True, options=options)
-        yield from super().fields() if self._is_new else [self._vms_field()]
+        yield from super().fields() if self._is_new else self._vm_fields()
 
     def notes(self) -> list[str]:
         """Return a note if the chosen existing job cannot run, or has no schedule."""
@@ -228,6 +226,8 @@ class AddVms(CreateJob):
         """Build the call that creates the job, or appends the VMs to the chosen one."""
         if self._is_new:
             return super().call()
+        if self.job.covers_all:
+            raise Refused("JOB", "This job already covers all VMs that its owner may manage")
         self._check_choices()
         members = VMS.format((*self.job.vms, *self.joining))
         return ApiCall("one.backupjob.update", self.job.oid, f'BACKUP_VMS="{members}"', APPEND)
@@ -243,12 +243,16 @@ class EditJob(_ChoosesVms):
 
     def fields(self) -> Iterator[Field]:
         """Ask for the job's VMs, datastore and settings."""
-        yield self._vms_field()
+        yield from self._vm_fields()
         yield from self._setting_fields()
 
     def call(self) -> ApiCall:
         """Build the call that merges the datastore and the changed answers into the job."""
-        template = self.template("DATASTORE_ID", *self.changed)
+        template = self.template("DATASTORE_ID")
+        for name in FIELDS.keys() & self.changed:
+            template.set(name, self.values[name])  # An empty one returns the setting to the VMs.
+        if {"ALL_VMS", "BACKUP_VMS"}.intersection(self.changed):
+            template.set("BACKUP_VMS", ALL if self.flag("ALL_VMS") else self.values["BACKUP_VMS"])
         self._check_choices()
         return ApiCall("one.backupjob.update", self.id, template.to_text(), APPEND)
 

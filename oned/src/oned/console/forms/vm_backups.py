@@ -6,16 +6,12 @@ from functools import cached_property
 
 from oned.api.shown_parts import Owner
 from oned.base import time_zones
-from oned.console import backup_facts
-from oned.console.backup_obstacles import Obstacles
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused, declared
 from oned.console.forms.vm_base import VmForm, as_vector, backup_datastore, disk_name
 from oned.model.access.permissions import Right
-from oned.model.calls import access
 from oned.model.common import verbs
 from oned.resources.images import Image
-from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.attributes import schedules
 from oned.resources.vms.attributes.backups import SCHEMA
 from oned.resources.vms.backups import pauses, settings
@@ -35,25 +31,10 @@ class BackUp(VmForm):
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
-        """Ask for the datastore, and whether to restart an existing incremental chain.
-
-        Raises ``Refused`` if the VM is in a backup job.
-        """
-        job = self.viewer.call().peek(BackupJob, self.vm.backups.job)
-        if job and self.id in job.vms:
-            raise Refused("", f"This VM is in a backup job. {self._advice(job)}")
+        """Ask for the datastore, and whether to restart an existing incremental chain."""
         yield backup_datastore(self.viewer, self.vm.backups.config.get("LAST_DATASTORE_ID", ""))
-        if self.vm.backups.chain >= 0:
+        if self.vm.backups.is_incremental and self.vm.backups.chain >= 0:
             yield Field("RESET", "Begin a new chain with a full backup", types.BOOLEAN, "NO")
-
-    def _advice(self, job: BackupJob) -> str:
-        """Return how the user can have the VM's job run, or why that would be refused."""
-        call = self.viewer.call()
-        if obstacle := Obstacles(call).plan(backup_facts.of_vm(self.vm.body()))["obstacle"]:
-            return str(obstacle)
-        if call.may(access.needs(Right.MANAGE, job, job.KIND, lock=False)):
-            return "Choose Run now on the job's page"
-        return "Ask the job's owner or an administrator to run it"
 
     def notes(self) -> list[str]:
         """Return notes on which disks are saved, and on whether the backup will be scheduled."""
@@ -83,8 +64,11 @@ class BackUp(VmForm):
         return ApiCall("one.vm.schedadd", self.id, as_vector(schedules.NAME, action))
 
 
-def setting_fields(config: Mapping[str, str]) -> Iterator[Field]:
-    """Yield the fields for the backup settings of a VM or job, prefilled from ``config``."""
+def setting_fields(config: Mapping[str, str], *, of_job: bool = False) -> Iterator[Field]:
+    """Yield the fields for the backup settings of a VM or job, prefilled from ``config``.
+
+    A job's fields may stay empty, which leaves the setting to each VM.
+    """
 
     def field(name: str, label: str, default: str, hint: str = "", **labels: str) -> Field:
         """Build the field for a BACKUP_CONFIG item, prefilled with its value or ``default``.
@@ -92,10 +76,17 @@ def setting_fields(config: Mapping[str, str]) -> Iterator[Field]:
         ``labels`` gives the display text of its choices.
         """
         kind = declared(SCHEMA, name)
-        words = kind.words if isinstance(kind, types.Choice) else ()
-        options = [Option(it, labels.get(it, it)) for it in words] or None
-        present = kind.canonical(config.get(name, "")) or default
-        return Field(name, label, kind, present, hint, is_required=True, options=options)
+        options = [Option(value, text) for value, text in labels.items()]
+        present = kind.canonical(config.get(name, ""))
+        if not of_job:
+            present = present or default
+        elif options:
+            options.insert(0, Option("", "As each VM is set"))
+        else:
+            hint += " If it is empty, each VM's own setting applies."
+        return Field(
+            name, label, kind, present, hint, is_required=not of_job, options=options or None
+        )
 
     yield field("MODE", "Mode", "FULL", FULL="Full", INCREMENT="Incremental")
     yield field("KEEP_LAST", "Backups to keep", "0", "Older ones are deleted. 0 keeps all.")
@@ -107,7 +98,7 @@ def setting_fields(config: Mapping[str, str]) -> Iterator[Field]:
         AGENT="Its agent freezes the file systems",
         SUSPEND="The guest is paused",
     )
-    yield field("BACKUP_VOLATILE", "Include volatile disks", "NO")
+    yield field("BACKUP_VOLATILE", "Volatile disks", "YES", YES="Included", NO="Left out")
 
 
 class ChangeSettings(VmForm):
@@ -122,7 +113,7 @@ class ChangeSettings(VmForm):
     def notes(self) -> list[str]:
         """Return a note if the VM is in a backup job."""
         in_job = self.vm.backups.job >= 0
-        return ["The VM's backup job replaces these settings when it runs."] if in_job else []
+        return ["What the VM's backup job sets overrides these in its runs."] if in_job else []
 
     def call(self) -> ApiCall:
         """Build the call that merges the changed settings into the VM's BACKUP_CONFIG."""

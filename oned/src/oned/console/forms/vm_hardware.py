@@ -90,7 +90,7 @@ class AttachDisk(VmForm):
             return []
         note = "The disk is volatile: it is deleted with the VM, and has no disk snapshots."
         if not self.vm.backups.has_volatile:
-            note += " Backups leave it out unless you change their settings."
+            note += " The VM's backup settings leave it out."
         return [note, "For a lasting disk, add an empty image on the Images page, and attach it."]
 
     def call(self) -> ApiCall:

@@ -54,15 +54,23 @@ def _job_row(call: Call, job: BackupJob) -> Json:
         "name": job.name,
         "owner": job.uname,
         "datastore": DATASTORE_ID.read(job.template.get("DATASTORE_ID"), -1),
-        "keep_last": settings.keep_last,
-        "is_incremental": settings.is_incremental,
-        "vms": len(job.vms),
+        "keep_last": settings.keep_last if "KEEP_LAST" in job.settings else None,
+        "is_incremental": settings.is_incremental if "MODE" in job.settings else None,
+        "covers_all": job.covers_all,
+        "vms": len(_members(job)),
         "done": len(job.updated_vms),
         "failed": len(job.error_vms),
         "is_running": job.is_running,
         "last_run": job.last_backup_time,
         "next_run": backup_facts.next_run(call, job),
     }
+
+
+def _members(job: BackupJob) -> list[int]:
+    """Return a job's VMs. For a job that covers all, they are those that its last run lists."""
+    if job.covers_all:
+        return sorted(job.updated_vms | job.outdated_vms | job.backing_up_vms | job.error_vms)
+    return list(job.vms)
 
 
 def _job_details(call: Call, obstacles: Obstacles, job: BackupJob) -> Json:
@@ -140,7 +148,7 @@ class JobView(View):
             | dict.fromkeys(job.backing_up_vms, "running")
             | dict.fromkeys(job.error_vms, "failed")
         )
-        ids = sorted(job.vms, key=lambda oid: oid not in job.error_vms)
+        ids = sorted(_members(job), key=lambda oid: oid not in job.error_vms)
         rows = []
         obstacles = Obstacles(call)
         self._shown_vms = tuple(ids[query.offset : query.offset + query.limit])

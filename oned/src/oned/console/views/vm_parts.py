@@ -223,17 +223,20 @@ class BackupsView(View):
                 key=lambda backup: sort_key(backup.get(field, missing)), reverse=field != query.sort
             )
             rows = rows[wanted]
-        saved = settings.selected(vm)
+        job = visible_job(call, config.job)
+        planned = settings.in_job(call, vm, config.job if job else -1)
+        saved = settings.selected(planned)
         under_way = BACKUPS.get(call.reader, vm.oid)
         return {
             "rows": rows,
             "total": len(config.images),
             "under_way": under_way and ("waiting" if under_way.is_waiting else "running"),
-            "is_incremental": config.is_incremental,
-            "keep_last": config.keep_last,
+            "is_incremental": planned.backups.is_incremental,
+            "why_full": planned.backups.is_incremental and settings.obstacle(saved, call),
+            "keep_last": planned.backups.keep_last,
             "job": config.job,
             "job_name": Names(self.viewer).of("backupjob", config.job),
-            "visible_job": visible_job(call, config.job),
+            "visible_job": job,
             **Obstacles(call).plan(backup_facts.of_vm(vm.body())),
             "saved": [disk["TARGET"] for disk in saved],
             "left_out": [disk["TARGET"] for disk in settings.eligible(vm) if disk not in saved],

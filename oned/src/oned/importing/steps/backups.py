@@ -9,6 +9,7 @@ from oned.importing.workspace import WAIT, Workspace
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.model.vm_states import State
+from oned.resources.backups import migration
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image
 from oned.resources.settings import backup_settings
@@ -32,6 +33,7 @@ class Backups:
         self._space = space
         self._actions = actions
         self._jobs: dict[int, int] = {}
+        self._stored: dict[int, BackupJob] = {}
         self._images: defaultdict[int, list[Image]] = defaultdict(list)
         for image in space.held(Image).values():
             for vm_id in image.vms if image.is_backup and image.source else ():
@@ -47,6 +49,8 @@ class Backups:
         """
         with self._space.checking(job, "Change it with 'onebackupjob update'."):
             checks.validate(attributes.SCHEMA, job.template)
+        migration.clean_job(job)
+        self._stored[job.oid] = job
         datastore_id = attributes.DATASTORE_ID.read(job.template.get("DATASTORE_ID"), -1)
         self._space.depends(job, self._space.held(Datastore).get(datastore_id))
         if job.is_running:
@@ -94,8 +98,9 @@ class Backups:
             except Failure as failure:
                 space.note(vm, f"In its BACKUP_CONFIG, {failure.text}", "It has no effect here.")
         vm.backups = backups
+        migration.clean_vm(vm, self._stored.get(job))
         if space.version >= (6, 10) or not images:
             return {}
-        left_out = ("swap",) if backups.has_volatile else ("swap", "fs")
+        left_out = ("swap",) if checks.is_yes(backups.config, "BACKUP_VOLATILE") else ("swap", "fs")
         disks = [disk for disk in vm.spec.vectors("DISK") if disk["TYPE"].lower() not in left_out]
         return {image.oid: {int(disk["DISK_ID"]) for disk in disks} for image in images}

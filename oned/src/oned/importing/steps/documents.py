@@ -6,6 +6,7 @@ from oned.importing.bodies import Element
 from oned.importing.steps import networks, vm_attributes
 from oned.importing.workspace import Workspace
 from oned.model.calls.failures import Failure
+from oned.resources.backups import migration
 from oned.resources.documents import Document
 from oned.resources.networks import attributes
 from oned.resources.templates.network_templates import NetworkTemplate
@@ -27,7 +28,8 @@ def convert(space: Workspace) -> None:
         space.store(document)
 
     def vm_template(source: VmTemplate, _element: Element) -> None:
-        """Report a VM template's unsupported attributes, and store it unchanged."""
+        """Report a VM template's unsupported attributes, and store it."""
+        migration.clean_template(source)
         for problem in vm_attributes.template_faults(source.template):
             space.note(source, problem, _EDIT)
         space.store(source)

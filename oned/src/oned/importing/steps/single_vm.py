@@ -136,7 +136,9 @@ class VmConverter:
         if vm.record and hardware.section(vm, "GRAPHICS").get("TYPE") == "SPICE":
             space.note(vm, _SPICE_PROBLEM, "Copy it from vmm_exec_kvm.conf to the zone's template.")
         _check_tpm(space, vm)
-        for problem in () if vm.read_only else backup_settings.fall_back(vm):
+        for problem in (
+            () if vm.read_only else (*backup_settings.fall_back(vm), *backup_settings.notes(vm))
+        ):
             space.note(vm, problem, "Check that its backup datastore has room for full backups.")
         return originals
 

@@ -1,4 +1,4 @@
-"""The API methods of backup jobs, ``one.backupjob.*``. A job backs up a list of VMs."""
+"""The API methods of backup jobs, ``one.backupjob.*``. A job backs up a list of VMs, or all."""
 
 from collections.abc import Callable
 
@@ -20,6 +20,7 @@ from oned.resources.vm_sets.backupjobs.attributes import PRIORITY
 from oned.resources.vm_sets.backupjobs.model import DEFAULT_PRIORITY, BackupJob
 from oned.resources.vms import callers
 from oned.resources.vms.attributes.schedules import NAME
+from oned.resources.vms.backups import locks
 from oned.template import Template, Vector
 
 KIND = BackupJob.KIND
@@ -60,7 +61,7 @@ def _follow_template(draft: Draft, job: BackupJob) -> None:
 
 def _cascade(draft: Draft, job: BackupJob) -> None:
     """Detach the VMs of a job that is being deleted, and delete the job's scheduled actions."""
-    members.leave(draft, job, job.vms)
+    members.release(draft, job)
     schedules.delete(draft, job, *job.sched_actions)
 
 
@@ -95,9 +96,19 @@ def register(registry: Registry) -> None:
         summary="Create a backup job; also needs MANAGE on its VMs, and USE on its datastore",
     )
     for verb, handler, parameters, summary in (
-        ("backup", _acting(members.run), (), "Queue the backups of a job's VMs"),
+        (
+            "backup",
+            _acting(members.run, may_be_locked=True),
+            (),
+            "Queue the backups of a job's VMs",
+        ),
         ("cancel", _acting(members.cancel), (), "Cancel the backups that wait or run"),
-        ("retry", _acting(members.retry), (), "Queue the backups that have failed"),
+        (
+            "retry",
+            _acting(members.retry, may_be_locked=True),
+            (),
+            "Queue the backups that have failed",
+        ),
         ("priority", _prioritize, (integer("priority"),), "0 to 99; from 50 on it needs ADMIN"),
         ("schedadd", _add_action, (template_param,), "Schedule a backup job"),
         ("schedupdate", _update_action, (action, template_param), "Change a scheduled action"),
@@ -139,13 +150,18 @@ def _load(draft: Draft, oid: int) -> BackupJob:
     return draft.update(draft.call.load_authorized(BackupJob, oid, Right.MANAGE))
 
 
-def _acting(act: Callable[[Draft, BackupJob], None]) -> Callable[[Call, int], int]:
+def _acting(
+    act: Callable[[Draft, BackupJob], None], *, may_be_locked: bool = False
+) -> Callable[[Call, int], int]:
     """Return an API handler that calls ``act`` on a job that the caller may manage."""
 
     def handler(call: Call, oid: int) -> int:
         """Authorize the caller, call ``act`` on the job, commit the draft, and return ``oid``."""
         with Draft(call) as draft:
-            act(draft, _load(draft, oid))
+            if may_be_locked:
+                act(draft, draft.update(locks.load(call, BackupJob, oid, Right.MANAGE)))
+            else:
+                act(draft, _load(draft, oid))
         return oid
 
     return handler

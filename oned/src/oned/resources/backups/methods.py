@@ -9,12 +9,14 @@ from oned.model.calls.registry import Parameter, Registry, Type, integer, templa
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
 from oned.resources import datastores
+from oned.resources.backups import owners
 from oned.resources.datastores import Datastore, backends
 from oned.resources.images import Image, backups, creation, files
 from oned.resources.images import Type as ImageType
+from oned.resources.images.model import BACKUP_MADE_BY
 from oned.resources.templates import vm_copies
 from oned.resources.vms import lifecycle
-from oned.resources.vms.backups import blueprint, contents, firmware_state, pauses, settings
+from oned.resources.vms.backups import blueprint, contents, firmware_state, locks, pauses, settings
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.methods import backup_queue
 from oned.resources.vms.model import Vm
@@ -65,7 +67,7 @@ def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
     With ``reset``, a VM in incremental mode gets a new full backup instead of another increment.
     """
     with Draft(call) as draft:
-        vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, "backup")))
+        vm = draft.update(locks.load(call, Vm, oid, lifecycle.right(call, "backup")))
         backup_queue.request(draft, vm, datastore_id, reset=reset)
         call.warn(*pauses.notes(vm, settings.selected(vm)))
         lifecycle.start(draft, vm, BackUp())
@@ -129,6 +131,9 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
         template_id = -1
         if only < 0:
             has_nics, has_ips = (not checks.is_yes(options, it) for it in ("NO_NIC", "NO_IP"))
+            saved = owners.without_former_texts(call, backup, saved, backups.saved_vm(backup))
+            if BACKUP_MADE_BY not in backup.template:  # Its NO was a default: see ``migration``.
+                saved = saved._replace(backups=saved.backups.configured(BACKUP_VOLATILE=""))
             built = blueprint.build(draft, saved.vm, image_ids, has_nics=has_nics, has_ips=has_ips)
             checks.warn(built, *notes)
             template_id = vm_copies.insert(draft, saved.vm, name, built)

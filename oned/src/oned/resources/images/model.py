@@ -44,7 +44,11 @@ Creating a VM parses all its images, which blocks other calls.
 """
 
 BACKUP_DISKS = "BACKUP_DISKS"
-_OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS", BACKUP_DISKS)
+BACKUP_MADE_BY = "BACKUP_MADE_BY"
+"""The ID of the job that has made a backup, or -1."""
+BACKUP_LABEL = "BACKUP_LABEL"
+"""The label of a chain's last increment."""
+_OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS", BACKUP_DISKS, BACKUP_MADE_BY, BACKUP_LABEL)
 """These say where a backup is and what it holds, so an update keeps them."""
 
 SOURCE_END = "substr({0}, instr({0}, ']]></SOURCE>'), -24)"

@@ -80,6 +80,8 @@ def of_backup_job(call: Call, body: str) -> Iterator[Affected]:
         text = f"has failed for {count:,} VM{'s' if count > 1 else ''}"
         cause = job.template.get("ERROR")[:CAUSE_LENGTH]
         yield Affected(problems.BACKUP_JOBS, "backupjob", job.oid, text, cause)
+    elif pending and job.covers_all and (cause := job.template.get("ERROR")[:CAUSE_LENGTH]):
+        yield Affected(problems.BACKUP_JOBS, "backupjob", job.oid, "cannot run", cause)
     elif cause := next((action.message for action in pending if action.message), ""):
         yield Affected(problems.BACKUP_JOBS, "backupjob", job.oid, "is overdue", cause)
 

@@ -12,21 +12,12 @@ INCREMENTS_MAX = 256
 """The most increments in one chain of backups. The next backup is a full one."""
 
 
-NO_DISKS = (-1,)
-"""The value of DISK_IDS once all listed disks are detached. An empty list means all disks."""
-
-
 class _DiskIds(types.ListOf[int]):
-    def format(self, value: tuple[int, ...]) -> str:
-        """Return the IDs separated by commas, or NONE for ``NO_DISKS``."""
-        return "NONE" if value == NO_DISKS else super().format(value)
-
     def parse(self, text: str) -> tuple[int, ...]:
-        """Parse a list into sorted, unique IDs. NONE gives ``NO_DISKS``, and -1 an empty tuple."""
-        if types.bare(text) == "NONE":
-            return NO_DISKS
-        # Forms send -1 for all disks.
-        return () if types.bare(text) == "-1" else tuple(sorted(set(super().parse(text))))
+        """Parse a list into sorted, unique IDs. An empty tuple means all disks."""
+        # Forms send -1 for all disks. A stored VM has NONE if its listed disks were detached.
+        is_all = types.bare(text) in ("-1", "NONE")
+        return () if is_all else tuple(sorted(set(super().parse(text))))
 
 
 DISK_IDS = _DiskIds(types.Integer(), ",", most=64)
@@ -68,7 +59,7 @@ class Backups:
     @property
     def has_volatile(self) -> bool:
         """Whether backups include the VM's volatile disks."""
-        return types.BOOLEAN.read(self.config.get("BACKUP_VOLATILE", ""), False)
+        return types.BOOLEAN.read(self.config.get("BACKUP_VOLATILE", ""), True)
 
     @property
     def disk_ids(self) -> tuple[int, ...]:

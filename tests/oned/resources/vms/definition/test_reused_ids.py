@@ -159,18 +159,15 @@ def test_the_boot_order_loses_detached_devices(zone):
     assert zone.shown("TEMPLATE/OS/BOOT") == []
 
 
-@pytest.mark.parametrize(("before", "after", "saved"), [("0,1", "0", ["0"]), ("1", "NONE", [])])
-def test_backups_do_not_take_up_the_next_disk(zone, before, after, saved):
+@pytest.mark.parametrize(
+    ("before", "after", "saved"), [("0,1", ["0"], ["0"]), ("1", [], ["0", "1"])]
+)
+def test_a_detached_disk_leaves_disk_ids_and_the_last_one_ends_it(zone, before, after, saved):
     zone.boot(f'BACKUP_CONFIG=[DISK_IDS="{before}"]', f"{CLONE} {CLONE}")
     replace_disk(zone, PERSISTENT)
-    zone.configure(f"KEEP_LAST=2, DISK_IDS={after}")  # as a client sends it back
-    assert zone.shown(".//DISK_IDS") == [after]
-    if saved:
-        zone.back_up()
-        assert zone.shown("BACKUP_DISK_IDS/ID", "image", BACKUP) == saved
-    else:
-        with pytest.raises(Failure, match="no disk to back up"):
-            zone.back_up()
+    assert zone.shown(".//DISK_IDS") == after
+    zone.back_up()
+    assert zone.shown("BACKUP_DISK_IDS/ID", "image", BACKUP) == saved
 
 
 def test_the_actions_of_a_detached_disk_are_deleted(zone):

@@ -15,7 +15,7 @@ lazy from oned.template import Template
 _ATTRIBUTES = {
     "NAME": NAME,
     "DESCRIPTION": Option("", "--description", "text", "What it is for"),
-    "BACKUP_VMS": Option("", "--vms", "id,id", "Its VMs, in the order of their backups"),
+    "BACKUP_VMS": Option("", "--vms", "id,id|all", "Its VMs, in the order of their backups"),
     "DATASTORE_ID": Option("-d", "--datastore", "id|name", "Its backup datastore", "datastore"),
     "KEEP_LAST": Option("", "--keep", "number", "Backups or increments to keep of each VM"),
     "MODE": Option("", "--mode", "full|increment", "The kind of backups", convert=str.upper),
@@ -40,8 +40,7 @@ onebackupjob.add_command(update_command("sched-update", Resource(PROGRAM.noun), 
 def create(session: Session, typed: inputs.Words) -> None:
     """Create a backup job from a file, a pipe or the options.
 
-    A job covers only the VMs that it lists.
-    Add a VM that is created later with "onebackupjob update".
+    With "--vms all" it covers every VM that you may manage, also those that are created later.
     """
     text = inputs.template(session, _TEMPLATE, typed)
     if any(option.name in typed for option in scheduling.OPTIONS):

@@ -14,7 +14,7 @@ import { repeats } from "./vm_history.js";
 /**
  * @typedef {{id: number, path: string, offset: number, params: Record<string, string>, has: {section?: string},
  *   live: {now: () => number}, set: (params: object) => void}} Page
- * @typedef {{id: number, name: string, owner: string, datastore: number, datastore_name?: string, keep_last: number, is_incremental: boolean,
+ * @typedef {{id: number, name: string, owner: string, datastore: number, datastore_name?: string, keep_last: number | null, is_incremental: boolean | null, covers_all: boolean,
  *   vms: number, done: number, failed: number, is_running: boolean, last_run: number, seconds: number, next_run: number | null, obstacle: string}} Job
  * @typedef {{id: number, time: number, message: string}} Schedule
  * @typedef {Job & {members: object, schedules: Schedule[], error: string, may_manage: boolean}} JobDetails
@@ -68,7 +68,7 @@ const JOB_COLUMNS = {
   Name: (job) => named(link(`backupjobs/${job.id}`, job.name), `#${job.id}`),
   Result: result,
   Owner: (job) => h("bdi", job.owner),
-  VMs: (job) => count(job.vms),
+  VMs: (job) => (job.covers_all ? "All" : count(job.vms)),
   Datastore: (job) => (job.datastore < 0 ? "None" : reference("datastores", job.datastore, job.datastore_name, "A datastore")),
   "Last run": (job) => job.last_run > 0 && named(moment(job.last_run), !job.is_running && job.done + job.failed > 0 && `Took ${duration(job.seconds)}`),
   "Next run": (job) => {
@@ -142,8 +142,9 @@ export const backupJob = {
         ID: job.id,
         Owner: job.owner,
         Datastore: JOB_COLUMNS.Datastore(job),
-        Mode: job.is_incremental ? "Incremental" : "Full",
-        Kept: job.keep_last ? `The last ${job.keep_last} of each VM` : "All",
+        VMs: JOB_COLUMNS.VMs(job),
+        Mode: job.is_incremental === null ? "As each VM is set" : job.is_incremental ? "Incremental" : "Full",
+        Kept: job.keep_last === null ? "As each VM is set" : job.keep_last ? `The last ${job.keep_last} of each VM` : "All",
         "Last run": JOB_COLUMNS["Last run"](job),
       })),
       scheduleCard(job),

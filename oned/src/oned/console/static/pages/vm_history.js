@@ -59,7 +59,6 @@ export const vmBackups = {
     };
     const scheduled = main.schedule.filter((it) => it.action === "backup");
     const times = scheduled.filter((action) => action.is_pending).map((action) => action.time);
-    const settings = backups.visible_job ?? backups; // Each run of a job applies its own.
     const nightly = (backups.job < 0 || backups.may_join) && offersForm(main, "backup") && nightlyButton([main.id], { subject: main.name });
     const isDue = scheduled.some((it) => it.is_pending && !it.message && it.time <= page.live.now() + 1);
     const refused = scheduled.findLast((it) => it.message && (it.is_pending || it.done > Math.max(0, ...backups.rows.map((row) => row.time ?? 0))));
@@ -71,8 +70,8 @@ export const vmBackups = {
         backups.total ? table(columns, backups.rows, undefined, serverOrder(page)) : h("p.muted", "None yet. A backup copies the disks to another datastore, and outlives the VM."),
         pager(page, backups.total)),
       panel("Settings", vmButton(main, "Change settings", "backup-settings", small), facts({
-        Mode: settings.is_incremental ? "Incremental" : "Full",
-        Kept: settings.keep_last ? `The last ${settings.keep_last}` : "All",
+        Mode: backups.why_full ? badge("warn", `Full, because ${backups.why_full}`) : backups.is_incremental ? "Incremental" : "Full",
+        Kept: backups.keep_last ? `The last ${backups.keep_last}` : "All",
         Disks: backups.saved.join(", ") || "None",
         "Left out": backups.left_out.length > 0 && badge("warn", backups.left_out.join(", ")),
         "Backup job": backups.job >= 0 && (backups.job_name ? link(`backupjobs/${backups.job}`, backups.job_name) : "One that is not shared with you"),

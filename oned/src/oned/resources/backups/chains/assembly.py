@@ -18,9 +18,11 @@ def assemble(backups: Iterable[Stored]) -> list[list[Stored]]:
     missing is in none.
     """
     unused = {backup.label: backup for backup in backups}
-    merges = {backup.merged_by: backup for backup in unused.values() if backup.merged_by}
+    # Of several merges after the same backup, the last one counts.
+    ranked = sorted(unused.values(), key=_rank)
+    merges = {backup.merged_by: backup for backup in ranked if backup.merged_by}
     chains = []
-    for last in sorted(unused.values(), key=_rank, reverse=True):
+    for last in reversed(ranked):
         if last.label in unused and (chain := _ending_in(last, unused, merges)):
             chains.append(chain)
             for backup in chain:

@@ -158,12 +158,12 @@ def _update(draft: Draft, image: Image, change: Change) -> None:
 def _link(draft: Draft, vm: Vm, image: Image, checkpoint: str) -> None:
     """Add an image to its VM's backups, and make it the VM's chain if possible.
 
-    That needs a checkpoint, incremental mode, no running backup and no newer chain. A wrong guess
+    That needs a checkpoint, no running backup and no newer chain. A wrong guess
     is safe: a host that lacks the checkpoint makes a full backup.
     """
     vm.backups = replace(vm.backups, images=vm.backups.images | {image.oid})
     running = draft.get(BACKUPS, vm.oid)
-    if not (checkpoint and vm.backups.is_incremental) or (running and not running.is_waiting):
+    if not checkpoint or (running and not running.is_waiting):
         return
     if vm.backups.chain == NO_OID or draft.edit(Image, vm.backups.chain).modtime <= image.modtime:
         values = image.oid, image.increments[-1].id, checkpoint, image.datastore_id

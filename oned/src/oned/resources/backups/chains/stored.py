@@ -21,7 +21,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.records import envelope
 from oned.resources.vms.records.model import Reference, subject_of
 
-LABEL = re.compile(rf"[0-9a-f]{{16}}({MERGED})?")
+LABEL = re.compile(rf"([0-9a-f]{{16}})((?:[0-9a-f]{{2}})?{MERGED})?")
 """The labels that a zone gives. Other backups are OpenNebula's, from before an import."""
 
 _DISK = re.compile(r"disk\.([0-9]{1,9})\.([0-9]{1,9})")
@@ -62,13 +62,13 @@ class Stored(NamedTuple):
 
     @property
     def merged_by(self) -> str:
-        """The label of the newer backup that triggered this merge; "" if this is no merge.
+        """The label of the chain's last backup at the time of this merge; "" if this is no merge.
 
         A merge is a full backup that combines the oldest increments, when a new one exceeds
         KEEP_LAST.
         """
         match = LABEL.fullmatch(self.label)
-        return self.label.removesuffix(MERGED) if match and match[1] else ""
+        return match[1] if match and match[2] else ""
 
 
 def _accounts(call: Call, vm: Vm, sealed: str) -> tuple[Reference, Reference]:
@@ -103,7 +103,7 @@ def parse(call: Call, source: str, label: str, details: BackupDetails) -> Stored
             group=group,
             chain=vm.backups.chain,
             disk_ids=tuple(sorted(disk_ids)),
-            template=images.attributes(vm, disk_ids),
+            template=images.attributes(call, vm, disk_ids, vm.backups.job),
         )
     except ValueError, KeyError, TemplateError:
         return None

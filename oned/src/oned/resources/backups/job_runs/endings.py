@@ -2,6 +2,7 @@
 
 from oned.model.calls import tasks
 from oned.model.calls.draft import DELETED, WRITTEN, Draft
+from oned.model.calls.failures import dated
 from oned.model.calls.tasks import Status, Subject
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 
@@ -10,6 +11,13 @@ from oned.resources.vm_sets.backupjobs.model import BackupJob
 def cancel(draft: Draft, job: BackupJob) -> None:
     """End the task of the job's run as cancelled, if there is one."""
     tasks.cancel(draft, Subject.BACKUPJOB, job.oid)
+
+
+def fail(draft: Draft, job: BackupJob, error: str) -> None:
+    """Stop a run over all VMs from queueing more of them, and end its task with ``error``."""
+    job.next_vm = -1
+    job.template.set("ERROR", dated(error, draft.call.now))
+    tasks.end(draft, tasks.running(draft, Subject.BACKUPJOB, job.oid), Status.FAILED, error)
 
 
 @WRITTEN.of(BackupJob)

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from oned.model.access.callers import Caller
-from oned.model.access.permissions import Right
+from oned.model.access.permissions import Permissions, Right
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, unauthorized
@@ -28,6 +28,15 @@ _MEMBERS = rows.loose(
 )
 _VMS_A_QUERY = 16
 _DONE = State.DONE.value[0]
+_WITHOUT_DISKS = tuple(
+    state.value[0] for state in (State.PENDING, State.HOLD, State.CLONING, State.CLONING_FAILURE)
+)
+_DEPLOYED = rows.loose(
+    Vm.KIND.table,
+    f"""SELECT oid, uid, gid, group_u, other_u FROM {Vm.KIND.live_rows}
+    AND oid >= ? AND state NOT IN {_WITHOUT_DISKS} ORDER BY oid LIMIT ?""",  # noqa: S608
+)
+_HEADS_A_QUERY = 256
 _PERMISSIONS = BodyFields(Vm.KIND, "PERMISSIONS")
 _JOB = BodyPath(Vm.KIND, "BACKUPS/BACKUP_CONFIG/BACKUP_JOB_ID")
 
@@ -50,6 +59,23 @@ class Member(NamedTuple):
         wanted = access.needs(Right.MANAGE, self.header, Vm.KIND)
         reason = access.refusal(caller, wanted, call.rules)
         return unauthorized(caller.uid, reason) if reason else None
+
+
+def following(call: Call, owner: Caller, first: int, limit: int) -> tuple[list[int], int]:
+    """Return up to ``limit`` deployed VMs from the ID ``first`` on that ``owner`` might manage.
+
+    Also return the ID with which to continue, or -1 after the last VM. No body is read, so those
+    who may use a VM are assumed to have all rights: check each with ``Member.refusal``.
+    """
+    heads: list[Any] = call.reader.rows(*_DEPLOYED(first, _HEADS_A_QUERY))
+    found = []
+    for oid, uid, gid, group_u, other_u in heads:
+        header = Header(oid, uid, gid, Permissions(0o700 | 0o70 * group_u | 0o7 * other_u))
+        if not access.refusal(owner, access.needs(Right.MANAGE, header, Vm.KIND), call.rules):
+            found.append(oid)
+            if len(found) == limit:
+                return found, oid + 1
+    return found, heads[-1][0] + 1 if len(heads) == _HEADS_A_QUERY else -1
 
 
 def members(call: Call, job: BackupJob, oids: Collection[int]) -> dict[int, Member]:

@@ -1,7 +1,7 @@
 """The template of a backup job."""
 
 from oned.resources.settings.backup_settings import FIELDS
-from oned.resources.vm_sets.backupjobs.model import VMS
+from oned.resources.vm_sets.backupjobs.model import COVERED
 from oned.template import Template, types
 from oned.template.schema import Schema
 
@@ -11,7 +11,7 @@ DATASTORE_ID = types.Integer(-1)
 SCHEMA = Schema(
     {
         **FIELDS,
-        "BACKUP_VMS": VMS,
+        "BACKUP_VMS": COVERED,
         "DATASTORE_ID": DATASTORE_ID,
         "EXECUTION": types.Choice("SEQUENTIAL", "PARALLEL"),
         "RESET": types.BOOLEAN,
@@ -21,19 +21,10 @@ SCHEMA = Schema(
     rewritten=(*FIELDS, "BACKUP_VMS", "EXECUTION"),
 )
 
-_DEFAULTS = {
-    "BACKUP_VMS": "",
-    "KEEP_LAST": "0",
-    "BACKUP_VOLATILE": "NO",
-    "FS_FREEZE": "NONE",
-    "MODE": "FULL",
-    "EXECUTION": "SEQUENTIAL",
-}
+_DEFAULTS = {"BACKUP_VMS": "", "EXECUTION": "SEQUENTIAL"}
 
 
 def complete(template: Template) -> None:
-    """Set each missing attribute of a job's template to OpenNebula's default."""
+    """Add the defaults to a job's template. Backup settings get none: each VM's own apply."""
     for name, value in _DEFAULTS.items():
         template.set(name, template.get(name) or value)
-    if template.get("MODE") == "INCREMENT":
-        template.set("INCREMENT_MODE", template.get("INCREMENT_MODE") or "CBT")

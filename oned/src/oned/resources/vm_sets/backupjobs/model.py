@@ -12,6 +12,7 @@ from oned.model.pools.elements import (
     OWNER,
     PERMISSIONS,
     TEMPLATE,
+    Element,
     ids,
     number,
 )
@@ -21,7 +22,31 @@ from oned.template import types
 
 DEFAULT_PRIORITY = 50
 VMS = types.ListOf(types.Integer(), ",", most=1024)
+"""A list of VMs in BACKUP_VMS."""
+ALL = "ALL"
+"""The BACKUP_VMS of a job that covers every VM that its owner may manage when it runs."""
+
+
+class _Covered(types.ListOf[int]):
+    def parse(self, text: str) -> tuple[int, ...]:
+        """Parse a list of IDs, or ``ALL``, which gives (-1,)."""
+        return (-1,) if types.bare(text).upper() == ALL else super().parse(text)
+
+    def format(self, value: tuple[int, ...]) -> str:
+        """Return the IDs separated by commas, or ``ALL``."""
+        return ALL if value == (-1,) else super().format(value)
+
+
+COVERED = _Covered(VMS.item, VMS.separator, VMS.most)
 """The type of BACKUP_VMS."""
+
+_NEXT_VM = Element(
+    "next_vm",
+    "NEXT_VM",
+    lambda oid: f"<NEXT_VM>{oid}</NEXT_VM>" if oid >= 0 else "",
+    lambda body: body.integer("NEXT_VM", -1),
+    is_immutable=True,
+)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -30,6 +55,7 @@ class BackupJob(PoolObject):
 
     Attributes:
         outdated_vms: those that wait for their turn in the current run.
+        next_vm: the ID from which a run over all VMs has yet to queue them, or -1.
     """
 
     KIND: ClassVar[Kind] = Kind(
@@ -39,7 +65,7 @@ class BackupJob(PoolObject):
             *(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("priority")),
             *(number("last_backup_time"), number("last_backup_duration"), ids("sched_actions")),
             *(ids("updated_vms"), ids("outdated_vms"), ids("backing_up_vms"), ids("error_vms")),
-            *(TEMPLATE, EGID),
+            *(TEMPLATE, EGID, _NEXT_VM),
         ),
         taken_by="BACKUP JOB",
         per_owner=True,
@@ -57,6 +83,12 @@ class BackupJob(PoolObject):
     backing_up_vms: set[int] = field(default_factory=set)
     error_vms: set[int] = field(default_factory=set)
     egid: int = -1
+    next_vm: int = -1
+
+    @property
+    def covers_all(self) -> bool:
+        """Whether BACKUP_VMS is ``ALL``. Then ``vms`` is empty."""
+        return self.template.get("BACKUP_VMS").upper() == ALL
 
     @property
     def vms(self) -> tuple[int, ...]:
@@ -65,13 +97,13 @@ class BackupJob(PoolObject):
 
     @property
     def settings(self) -> dict[str, str]:
-        """The backup settings, such as MODE, that the job copies to its VMs' BACKUP_CONFIG."""
-        return {name: self.template.get(name) for name in FIELDS if name in self.template}
+        """The backup settings, such as MODE, that override those of the VMs in the job's runs."""
+        return {name: value for name in FIELDS if (value := self.template.get(name))}
 
     @property
     def is_running(self) -> bool:
         """Whether any of the job's backups is queued or in progress."""
-        return bool(self.outdated_vms or self.backing_up_vms)
+        return bool(self.outdated_vms or self.backing_up_vms) or self.next_vm >= 0
 
     @property
     def is_sequential(self) -> bool:

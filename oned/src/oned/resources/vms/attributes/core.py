@@ -59,6 +59,7 @@ _DISK: Fields = {
     "DEV_PREFIX": _DEV_PREFIX,
     "TARGET": _TARGET,
     "READONLY": BOOLEAN.lenient("NO"),
+    "BACKUP": BOOLEAN.lenient("YES"),
     **fields.DISK,
     "VIRTIO_BLK_QUEUES": fields.QUEUES,
     "SERIAL": Pattern(r"[\w.+-]{1,36}", "up to 36 letters, digits and _.+-"),

@@ -8,6 +8,8 @@ Each full backup is an image of type BACKUP. Incremental backups are added to th
 its chain. Begin with ``rows``, and then read ``images`` and ``transfer``.
 
 settings     BACKUP_CONFIG, and the disks that it selects
+locks        lets backups pass the locks of VMs and jobs
+retention    decides what KEEP_LAST keeps
 rows         a row for each backup that waits or runs
 queue_order  chooses the waiting backup that starts next
 moves        updates the VMs that join or leave a backup job

@@ -312,8 +312,6 @@ def _backup_config(vm: Vm) -> dict[str, str]:
     config = {
         key: value for key, value in vm.backups.config.items() if key in backup_settings.FIELDS
     }
-    if vm.backups.disk_ids == backup_settings.NO_DISKS:
-        return checks.given(config)
     positions = _positions(vm, "DISK")
     chosen = (
         positions[str(disk_id)] for disk_id in vm.backups.disk_ids if str(disk_id) in positions

@@ -12,12 +12,15 @@ from oned.model.calls.failures import action_error, not_found
 from oned.model.common import usage
 from oned.model.pools import objects
 from oned.model.pools.reference_sets import REFERENCES
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image, State, Type, backups, files
-from oned.resources.settings.backup_settings import INCREMENTS_MAX, NO_DISKS
-from oned.resources.vms.backups import contents, settings
+from oned.resources.images.model import BACKUP_MADE_BY
+from oned.resources.settings.backup_settings import INCREMENTS_MAX
+from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vms.backups import contents, retention, settings
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.model import Vm
 
@@ -52,9 +55,9 @@ def datastore_of(call: Call, vm: Vm, oid: int) -> Datastore:
 def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     """Create or choose a backup's image, lock it, and charge its owner for the disks' full size.
 
-    A new image ends the VM's chain in ``vm.backups``, and starts a new one if increments are
-    enabled and possible. Returns a copy of ``backup`` with its image, host, label and reserved
-    size, for the caller to store.
+    A new image starts a new chain in ``vm.backups`` if increments are enabled and possible.
+    Otherwise it ends the chain, unless that is another series'. Returns a copy of ``backup`` with
+    its image, host, label and reserved size, for the caller to store.
 
     Raises:
         Failure: the datastore or a quota has no room, or the VM has too many backups. A VM on a
@@ -62,20 +65,22 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
             unchanged then.
     """
     call = draft.call
-    disks = settings.selected(vm)
+    configured = settings.in_job(call, vm, backup.job)
+    disks = settings.selected(configured)
     datastore = draft.edit(Datastore, backup.datastore)
-    ids = {int(it["DISK_ID"]) for it in disks}
+    ids = settings.ids(disks)
     size_mb = sum(int(it["SIZE"]) for it in disks)
     _check(call, vm, datastore, size_mb)
-    tracks = vm.backups.is_incremental and not settings.obstacle(vm, call)
-    if tracks and not backup.reset and (image := _chain(draft, vm, datastore, ids)):
+    tracks = configured.backups.is_incremental and not settings.obstacle(disks, call)
+    if tracks and not backup.reset and (image := _chain(draft, vm, backup, ids)):
         resize(draft, image, size_mb, check=True)
     else:
         image = _create(draft, vm, datastore, size_mb)
         image.backup_disk_ids = ids
-        for name, value in attributes(vm, ids).items():
+        for name, value in attributes(call, vm, ids, backup.job).items():
             image.template.set(name, value)
-        vm.backups = vm.backups.without_chain()
+        if tracks or not _is_of_another_series(call, vm, backup.job):
+            vm.backups = vm.backups.without_chain()
         if tracks:
             vm.backups = vm.backups.configured(INCREMENTAL_BACKUP_ID=image.oid)
     image.state = State.LOCKED
@@ -86,16 +91,28 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     return backup._replace(image=image.oid, host=host, label=label, reserved_mb=size_mb)
 
 
-def attributes(vm: Vm, disk_ids: set[int]) -> dict[str, str]:
+def _is_of_another_series(call: Call, vm: Vm, job: int) -> bool:
+    """Return True if the VM has a chain that is not of ``job``, and that may still be continued."""
+    chain = call.peek(Image, vm.backups.chain)
+    if chain is None or not call.has(Level.SAFE_DEFAULTS):
+        return False
+    maker = retention.job_of(chain, vm)
+    is_active = objects.exists(call.reader, BackupJob.KIND, maker)
+    return maker != job and (vm.backups.is_incremental if maker < 0 else is_active)
+
+
+def attributes(call: Call, vm: Vm, disk_ids: set[int], job: int) -> dict[str, str]:
     """Return the template attributes for the image of a backup of the disks ``disk_ids``.
 
-    They identify the saved disks. BACKUP_SELECTED_DISKS is YES if the backup leaves out a writable
-    disk that has an image.
+    They identify the saved disks and the backup's job. BACKUP_SELECTED_DISKS is YES if the backup
+    leaves out an eligible disk that has an image.
     """
     image = Image(name="")
     eligible = settings.eligible(vm)
     saved = [disk for disk in eligible if int(disk["DISK_ID"]) in disk_ids]
     contents.record(image, saved)
+    if call.has(Level.SAFE_DEFAULTS):
+        image.template.set(BACKUP_MADE_BY, str(job))
     if any("IMAGE_ID" in disk and disk not in saved for disk in eligible):
         image.template.set("BACKUP_SELECTED_DISKS", "YES")
     return {name: image.template.get(name) for name in image.template.names()}
@@ -132,11 +149,11 @@ def resize(draft: Draft, image: Image, growth_mb: int, *, check: bool = False) -
 def _check(call: Call, vm: Vm, datastore: Datastore, size_mb: int) -> None:
     """Raise ``Failure`` if the VM cannot be backed up to the datastore.
 
-    It cannot if it has too many backups, its DISK_IDS excludes all disks, or the datastore is too
-    full. A VM on a real host also needs a disk to save, and a datastore that is not a dummy.
+    It cannot if it has too many backups, or the datastore is too full. A VM on a real host also
+    needs a disk to save, and a datastore that is not a dummy.
     """
     is_dummy = vm.current_history.vm_mad == DUMMY
-    if not size_mb and (vm.backups.disk_ids == NO_DISKS or not is_dummy):
+    if not size_mb and not is_dummy:
         raise action_error(f"VM {vm.oid} has no disk to back up. See its {settings.NAME}")
     if datastore.is_dummy and not is_dummy:
         raise action_error(
@@ -150,13 +167,14 @@ def _check(call: Call, vm: Vm, datastore: Datastore, size_mb: int) -> None:
         raise action_error(f"A VM has {BACKUPS_MAX} backups at most. Delete some first")
 
 
-def _chain(draft: Draft, vm: Vm, datastore: Datastore, disk_ids: set[int]) -> Image | None:
+def _chain(draft: Draft, vm: Vm, backup: Backup, disk_ids: set[int]) -> Image | None:
     """Return the image that can take the VM's next increment, if there is one."""
     if not vm.backups.checkpoint or vm.backups.chain not in vm.backups.images:
         return None
     image = draft.edit(Image, vm.backups.chain)
     fits = (
-        (image.state, image.datastore_id, image.uid) == (State.READY, datastore.oid, vm.uid)
+        (image.state, image.datastore_id, image.uid) == (State.READY, backup.datastore, vm.uid)
+        and retention.job_of(image, vm) == backup.job
         and image.backup_disk_ids == disk_ids
         and 0 < len(image.increments) < INCREMENTS_MAX
         and backups.is_dummy(image) == (vm.current_history.vm_mad == DUMMY)

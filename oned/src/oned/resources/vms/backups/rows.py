@@ -1,7 +1,7 @@
 """Stores a row for each backup that waits or runs. A VM has at most one.
 
 A backup job lists its VMs by status: outdated, backing up, updated or failed. These lists change
-together with the rows.
+together with the rows. A job's backup is *deferred* while another backup has the VM's row.
 """
 
 from typing import NamedTuple
@@ -9,6 +9,7 @@ from typing import NamedTuple
 from oned.model.access.callers import Caller
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
+from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.vm_sets.backupjobs.model import VMS, BackupJob
 from oned.resources.vms.backups import moves
@@ -53,6 +54,19 @@ class Backup(NamedTuple):
 BACKUPS = Table("vm_backups", Backup, has_counter=True, shared=False)
 
 
+class Deferred(NamedTuple):
+    """A job's backup that is queued when the VM's present one ends. See ``Backup``."""
+
+    vm: int
+    job: int
+    datastore: int
+    reset: int
+    turn: int
+
+
+DEFERRED = Table("backups_deferred", Deferred, key=2, level=Level.SAFE_DEFAULTS, shared=False)
+
+
 class Requester(NamedTuple):
     """Who has asked for a VM's backup. KEEP_LAST deletes nothing that this user may not."""
 
@@ -82,10 +96,32 @@ def set_requester(draft: Draft, vm: int, caller: Caller) -> None:
 
 
 def put(draft: Draft, backup: Backup) -> None:
-    """Store the row of a waiting or running backup, and update the VM's status in its job."""
+    """Store the row of a waiting or running backup, and update the VM's status in its job.
+
+    It replaces a waiting one. If that is another job's, it is deferred.
+    """
+    former = draft.get(BACKUPS, backup.vm)
+    if former and former.job not in (-1, backup.job):
+        defer(draft, former)
     draft.put(BACKUPS, backup)
     if job := _job(draft, backup):
         (job.outdated_vms if backup.is_waiting else job.backing_up_vms).add(backup.vm)
+
+
+def defer(draft: Draft, backup: Backup) -> bool:
+    """Let a job's waiting backup follow the VM's other one. False if the level is too low."""
+    if not draft.call.has(DEFERRED.level):
+        return False
+    row = Deferred(backup.vm, backup.job, backup.datastore, backup.reset, backup.turn)
+    draft.put(DEFERRED, row)
+    draft.edit(BackupJob, backup.job).outdated_vms.add(backup.vm)
+    return True
+
+
+def drop_deferred(draft: Draft, vm: int, job: int) -> None:
+    """Delete a job's deferred backup of a VM, if there is one."""
+    if draft.call.has(DEFERRED.level) and draft.get(DEFERRED, vm, job):
+        draft.delete(DEFERRED, vm, job)
 
 
 def end(draft: Draft, backup: Backup, error: str | None) -> None:
@@ -113,13 +149,18 @@ def _log_end(draft: Draft, backup: Backup, error: str | None) -> None:
         transitions.log(draft, vm, "I", f"The backup {result}", event)
 
 
+def concerns(draft: Draft, backup: Backup, vm: Vm) -> bool:
+    """Return True unless the backup is of a job that merely names the VM, without a claim on it."""
+    return backup.job in (-1, vm.backups.job) or draft.edit(BackupJob, backup.job).covers_all
+
+
 def _count_failure(draft: Draft, backup: Backup, error: str) -> None:
     """Increment the VM's count of failed backups, and store the error.
 
     Does nothing if the VM has ended or is not in the backup's job.
     """
     vm = Vm.load(draft.call.reader, backup.vm)
-    if vm and vm.lifecycle_state.exists and backup.job in (-1, vm.backups.job):
+    if vm and vm.lifecycle_state.exists and concerns(draft, backup, vm):
         attempts = former.attempts if (former := draft.get(FAILURES, vm.oid)) else 0
         draft.put(FAILURES, Failures(vm.oid, attempts + 1, error[:MESSAGE_LENGTH]))
 
@@ -136,7 +177,10 @@ def record(draft: Draft, job: BackupJob, vm: int, error: str) -> None:
     Also update the duration of the job's last run, and write any error into the job's ERROR.
     """
     now = draft.call.now
-    (job.error_vms if error else job.updated_vms).add(vm)
+    listed = job.error_vms if error else job.updated_vms
+    listed.add(vm)
+    if len(listed) > VMS.most:  # The row of a job for all VMs must not grow with the cloud.
+        listed.remove(min(listed))
     job.last_backup_duration = max(now - job.last_backup_time, 0)
     if error:
         job.template.set("ERROR", dated(f"VM {vm}: {error}", now))
@@ -148,6 +192,7 @@ def leave(draft: Draft, job: BackupJob, vm: int) -> None:
     A backup that has begun continues, but no longer belongs to the job.
     """
     job.forget(vm)
+    drop_deferred(draft, vm, job.oid)
     if (backup := draft.get(BACKUPS, vm)) and backup.job == job.oid:
         if backup.is_waiting:
             _delete(draft, vm)
@@ -169,10 +214,14 @@ def release(draft: Draft, vm: Vm) -> None:
 
 
 def _delete(draft: Draft, vm: int) -> None:
-    """Delete the rows of a VM's backup and of its requester."""
+    """Delete the rows of a VM's backup and of its requester, and queue a deferred one."""
     draft.delete(BACKUPS, vm)
     if draft.get(REQUESTERS, vm):
         draft.delete(REQUESTERS, vm)
+    if draft.call.has(DEFERRED.level) and (deferred := draft.find(DEFERRED, vm=vm)):
+        first = min(deferred, key=lambda each: each.turn)
+        draft.delete(DEFERRED, vm, first.job)
+        draft.put(BACKUPS, Backup(vm, first.datastore, first.reset, first.job, first.turn))
 
 
 def _job(draft: Draft, backup: Backup) -> BackupJob | None:

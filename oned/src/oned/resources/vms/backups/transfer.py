@@ -3,8 +3,8 @@
 This is the second part of a backup. It runs as orders, stored requests to a host, that belong to
 the backup's image and not to the VM.
 
-KEEP_LAST is the number of backups to retain. The VM's operation is the task that keeps the VM in a
-BACKUP state.
+KEEP_LAST is the number of restore points to retain. The VM's operation is the task that keeps the
+VM in a BACKUP state.
 """
 
 from collections.abc import Iterable
@@ -19,21 +19,26 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.pools import objects
 from oned.model.tables import orders
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources.datastores import Datastore, repositories
 from oned.resources.images import Image, State, backups, files
 from oned.resources.images.backups import DISCARD, MERGE, PRUNE, STORE
 from oned.resources.images.increments import Increment
+from oned.resources.images.model import BACKUP_LABEL
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms import callers
-from oned.resources.vms.backups import images, rows
+from oned.resources.vms.backups import images, retention, rows, settings
 from oned.resources.vms.backups.rows import BACKUPS, REQUESTERS, Backup
 from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import COMMIT, engine, store
 from oned.resources.vms.model import Vm
 
 MERGED = "ff"
-"""A merge has the label of the backup that has caused it, followed by this."""
+"""A merge has the label of its chain's last backup, followed by this.
+
+A chain that has ended is merged repeatedly, so the number of points that remain comes in between.
+"""
 
 
 def begin(draft: Draft, backup: Backup, host: Target, staging: str, size_mb: int) -> None:
@@ -112,22 +117,49 @@ def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
     if image.increments or is_tracked:
         number = image.increments[-1].id + 1 if image.increments else 0
         image.increments += (Increment(number, source, backup.reserved_mb, draft.call.now),)
+        if draft.call.has(Level.SAFE_DEFAULTS):
+            image.template.set(BACKUP_LABEL, backup.label)
         if is_tracked:
             vm.backups = vm.backups.configured(
                 LAST_INCREMENT_ID=number, LAST_BACKUP_ID=backup.label
             )
     vm.backups = replace(vm.backups, images=vm.backups.images | {image.oid})
     _log(draft, image, "I", f"{backup.reserved_mb} MB are stored in backup {image.oid}")
-    keep = vm.backups.keep_last
+    # A backup whose job was deleted meanwhile has no limit.
+    is_own = retention.job_of(image, vm) == backup.job
+    keep = is_own and settings.in_job(draft.call, vm, backup.job).backups.keep_last
     if keep and not draft.call.is_time_sure():
         _log(draft, image, "W", "KEEP_LAST deletes nothing while the date is in doubt")
     elif keep:
         with suppress(Failure):  # No host can work on the datastore now: the next backup retries.
-            is_long = len(image.increments) > keep and not backups.reader(draft.call, image)
-            if is_long and _deletable(draft, vm, backup, [image]):
-                _merge(draft, image, backup.label, keep)
-            older = Image.load_all(draft.call.reader, vm.backups.images - {image.oid})
-            _delete_older(draft, _deletable(draft, vm, backup, older), keep - 1)
+            _trim(draft, vm, backup, image, keep)
+
+
+def _trim(draft: Draft, vm: Vm, backup: Backup, newest: Image, keep: int) -> None:
+    """Start to merge and delete backups in the series of ``newest``, so that ``keep`` points stay.
+
+    Backups that may not be deleted do not count. Those that are busy count, but stay as they are.
+    """
+    call = draft.call
+    older = [
+        image
+        for image in reversed(Image.load_all(call.reader, vm.backups.images - {newest.oid}))
+        if (image.datastore_id, retention.job_of(image, vm)) == (newest.datastore_id, backup.job)
+        and image.state in (State.READY, State.LOCKED)
+    ]
+    older = _deletable(draft, vm, backup, older)
+    kept = retention.plan([newest, *older], keep)
+    is_long = retention.points(newest) > keep and not backups.reader(call, newest)
+    if is_long and _deletable(draft, vm, backup, [newest]):
+        _merge(draft, newest, backup.label, keep)
+    for old in older:
+        count = kept[old.oid]
+        if count == retention.points(old) or old.state != State.READY or backups.reader(call, old):
+            continue
+        if not count:
+            files.delete_backup(draft, draft.edit(Image, old.oid))
+        elif label := old.template.get(BACKUP_LABEL):
+            _merge(draft, draft.edit(Image, old.oid), f"{label}{count:02x}", count)
 
 
 def _deletable(draft: Draft, vm: Vm, backup: Backup, candidates: Iterable[Image]) -> list[Image]:
@@ -160,23 +192,8 @@ def _deletable(draft: Draft, vm: Vm, backup: Backup, candidates: Iterable[Image]
     return allowed
 
 
-def _delete_older(draft: Draft, candidates: list[Image], keep: int) -> None:
-    """Start to delete the READY images in ``candidates``, except for the newest ``keep`` backups.
-
-    ``candidates`` are sorted oldest first. LOCKED images count towards ``keep`` too. An image that
-    a restore is reading is not deleted.
-    """
-    usable = [
-        candidate for candidate in candidates if candidate.state in (State.READY, State.LOCKED)
-    ]
-    for old in usable[: max(len(usable) - keep, 0)]:
-        image = draft.edit(Image, old.oid)
-        if image.state == State.READY and not backups.reader(draft.call, image):
-            files.delete_backup(draft, image)
-
-
 def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
-    """Order a host to merge an image's oldest increments into one, so that ``keep`` remain."""
+    """Lock an image, and order a host to merge its oldest increments, so that ``keep`` remain."""
     call = draft.call
     label = f"{label}{MERGED}"
     work = Merge(
@@ -188,6 +205,7 @@ def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
         chain=backups.chain(image, image.increments[-keep].id),
     )
     files.order(draft, image, backups.worker(call, image), work, MERGE)
+    image.state = State.LOCKED
 
 
 def _replace_merged(draft: Draft, image: Image, order: OpenOrder, result: Result) -> None:

@@ -7,7 +7,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.settings import backup_settings
-from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.attributes.schedules import SNAPSHOT_ACTIONS
 from oned.resources.vms.history import transitions
 from oned.resources.vms.machine import hardware
@@ -23,7 +22,7 @@ def forget_disk(draft: Draft, vm: Vm, number: int, *, is_new: bool = False) -> N
 
     Call this for a removed disk, and with ``is_new`` before adding one, because the VM may still
     refer to a former disk with that ID. A new disk keeps a snapshot that was scheduled for it in
-    advance. DISK_IDS stays if the VM's backup job sets it.
+    advance.
     """
 
     def is_outdated(action: ScheduledAction) -> bool:
@@ -76,17 +75,14 @@ def _forget_boot(draft: Draft, vm: Vm, kind: str, number: int) -> None:
 def _forget_selection(draft: Draft, vm: Vm, number: int) -> None:
     """Remove the disk ID ``number`` from BACKUP_CONFIG/DISK_IDS, and warn in the VM's log.
 
-    Does nothing if the VM's backup job sets DISK_IDS.
+    Without its last disk the list is empty, which selects all disks.
     """
     if number not in vm.backups.disk_ids:
         return
-    job = BackupJob.load(draft.call.reader, vm.backups.job) if vm.backups.job >= 0 else None
-    if job and job.settings.get("DISK_IDS"):  # It names the same IDs in all its VMs, at each run.
-        return
     kept = tuple(it for it in vm.backups.disk_ids if it != number)
-    text = backup_settings.DISK_IDS.format(kept or backup_settings.NO_DISKS)
+    text = backup_settings.DISK_IDS.format(kept)
     vm.backups = vm.backups.configured(DISK_IDS=text)
-    message = f"BACKUP_CONFIG/DISK_IDS is now {text}: disk {number} was detached"
+    message = f"BACKUP_CONFIG/DISK_IDS is now {text or 'all disks'}: disk {number} was detached"
     transitions.log(draft, vm, "W", message)
 
 

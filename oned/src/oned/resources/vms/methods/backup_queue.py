@@ -27,25 +27,22 @@ _BY_JOB = describing.action("one.vm.backup", integer("id"), integer("backupjob_i
 
 
 def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
-    """Queue a backup of the VM outside any job, replacing one that is still waiting.
+    """Queue a backup of the VM with its own settings. It replaces one that is still waiting.
 
-    ``reset`` asks for a full backup instead of an increment. Raises ``Failure`` if the VM is in a
-    backup job or in the wrong state, if its last backup is still being stored, or if the caller may
-    not use the datastore.
+    A job's waiting backup follows it instead. ``reset`` asks for a full backup instead of an
+    increment. Raises ``Failure`` if the VM is in the wrong state, if its last backup is still being
+    stored, or if the caller may not use the datastore.
     """
     call = draft.call
     moves.settle(draft, vm)
-    if vm.backups.job >= 0:
-        raise internal_error(
-            "Unable to start an individual backup for the Virtual Machine, it is part of Backup Job"
-            f" ID {vm.backups.job}. Run that job, or remove the VM from it"
-        )
     datastore = images.datastore_of(call, vm, datastore_id)
     call.authorize(needs(Right.USE, datastore, Datastore.KIND))
     if vm.lifecycle_state not in BackUp.KIND.begins_in:
         raise _wrong_state(vm)
     if (former := draft.get(BACKUPS, vm.oid)) and not former.is_waiting:
         raise _refusal(vm, "its last backup is still being stored")
+    if former and former.job >= 0:
+        call.require(rows.DEFERRED.level, "A backup while that of a job waits")
     event = Event(BACKUP, "backup", Stage.STARTED).requested_by(call)
     transitions.log(draft, vm, "I", f"backup requested by {call.caller.uname}", event)
     rows.set_requester(draft, vm.oid, call.caller)
@@ -86,6 +83,9 @@ def visit(call: Call, oid: int) -> None:
         if fences.is_off(call.reader, backup.host):
             with Draft(call) as draft:
                 cancel(draft, backup, "The backup's host is fenced")
+    elif backup and vm and backup.job >= 0 and not vm.lifecycle_state.exists:
+        with Draft(call) as draft:
+            rows.end(draft, backup, None)
     elif backup and not (vm and vm.lifecycle_state.is_changing):
         try:
             with Draft(call) as draft:
@@ -98,28 +98,28 @@ def visit(call: Call, oid: int) -> None:
                 rows.end(draft, backup, failure.text)
                 if vm:
                     moves.settle(draft, vm)
-                if vm and vm.lifecycle_state.exists and vm.backups.job == backup.job:
+                if vm and vm.lifecycle_state.exists and rows.concerns(draft, backup, vm):
                     event = Event(0, "backup", Stage.REFUSED).requested_by(call)
                     error = f"BACKUP: {failure.text}"
                     transitions.explain(draft, draft.update(vm), "ERROR", error, event)
 
 
 def _start(draft: Draft, vm: Vm, backup: Backup) -> None:
-    """Apply the settings of a queued backup's job, if any, and begin it or raise ``Failure``."""
+    """Check a queued backup's job, if any, and begin the backup or raise ``Failure``."""
     cause = "queued backup"
     if backup.job >= 0:
         cause = f"backup job {backup.job}"
-        _apply_job(draft, vm, backup)
+        _admit(draft, vm, backup)
     if not lifecycle.accepts(draft, vm, operation := BackUp()):
         raise _wrong_state(vm)
     lifecycle.start(draft, vm, operation, cause=cause)
 
 
-def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
-    """Copy a job's settings to the VM, and store the backup's datastore and requester.
+def _admit(draft: Draft, vm: Vm, backup: Backup) -> None:
+    """Check that a job may back up the VM, and store the backup's datastore and requester.
 
     The call is audited in the name of the job's owner. Raises ``Failure`` if that user may not
-    manage the VM or use the datastore, or if the VM is in another job.
+    manage the VM or use the datastore, or if the job lists a VM that is in another job.
     """
     job = draft.edit(BackupJob, backup.job)
     own = draft.call.again()
@@ -129,16 +129,15 @@ def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
     )
     own.authorize(needs(Right.MANAGE, vm, Vm.KIND, lock=False))
     moves.settle(draft, vm)
-    if vm.backups.job not in (-1, job.oid):
-        raise action_error(f"The VM is in Backup Job {vm.backups.job}")
-    settings.apply(vm, job.settings, appends=True)
-    vm.backups = vm.backups.configured(BACKUP_JOB_ID=job.oid)
-    for warning in settings.fall_back(vm):
-        transitions.log(draft, vm, "W", warning)
-    if backup.datastore < 0 and not vm.backups.is_incremental:
+    if vm.oid in job.vms:
+        if vm.backups.job not in (-1, job.oid):
+            raise action_error(f"The VM is in Backup Job {vm.backups.job}")
+        vm.backups = vm.backups.configured(BACKUP_JOB_ID=job.oid)
+    configured = settings.in_job(own, vm, job.oid)
+    if backup.datastore < 0 and not configured.backups.is_incremental:
         raise action_error("The backup job has no DATASTORE_ID. Set it to a backup datastore")
     with checks.within("DATASTORE_ID"):
-        datastore = images.datastore_of(own, vm, backup.datastore)
+        datastore = images.datastore_of(own, configured, backup.datastore)
     own.authorize(needs(Right.USE, datastore, Datastore.KIND))
     rows.set_requester(draft, vm.oid, own.caller)
     draft.put(BACKUPS, backup._replace(datastore=datastore.oid))

@@ -17,6 +17,7 @@ from oned.model.tables.entry import Statement
 from oned.model.tables.table import Table
 from oned.model.vm_states import State
 from oned.resources.vms import callers, lifecycle
+from oned.resources.vms.backups import locks
 from oned.resources.vms.history import notices, transitions
 from oned.resources.vms.history.events import SCHEDULE, Event, Stage
 from oned.resources.vms.lifecycle import engine
@@ -165,5 +166,5 @@ def _queue_backup(call: Call, oid: int, datastore_id: int, reset: bool) -> None:
     Unlike a user's backup, it waits for its turn within MAX_BACKUPS.
     """
     with Draft(call) as draft:
-        vm = call.load_authorized(Vm, oid, lifecycle.right(call, "sched-action"))
+        vm = locks.load(call, Vm, oid, lifecycle.right(call, "sched-action"))
         backup_queue.request(draft, vm, datastore_id, reset=reset)

@@ -1,6 +1,7 @@
 """``one.vm.schedadd``, ``schedupdate`` and ``scheddelete``."""
 
 from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
@@ -8,7 +9,8 @@ from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import verbs
 from oned.resources.vms import lifecycle
-from oned.resources.vms.attributes.schedules import NAME
+from oned.resources.vms.attributes.schedules import BACKUP, NAME
+from oned.resources.vms.backups import locks
 from oned.resources.vms.definition.allocation import RESOURCE
 from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import engine
@@ -42,10 +44,13 @@ def register(registry: Registry) -> None:
 
 
 def _add(call: Call, oid: int, given: TemplateArgument) -> int:
-    """Add a scheduled action to a VM, and return the action's ID."""
+    """Add a scheduled action to a VM, and return its ID. Only a backup ignores the VM's lock."""
     with Draft(call) as draft:
-        vm = _load(draft, oid)
-        return _write(draft, vm, editing.allocate(draft, vm), given)
+        vm = _load(draft, oid, may_be_locked=True)
+        action_id = _write(draft, vm, editing.allocate(draft, vm), given)
+        if _find(draft, oid, action_id).action != BACKUP:
+            call.authorize(needs(lifecycle.right(call, "sched-action"), vm, Vm.KIND))
+        return action_id
 
 
 def _update(call: Call, oid: int, sched_id: int, given: TemplateArgument) -> int:
@@ -65,9 +70,11 @@ def _delete(call: Call, oid: int, sched_id: int) -> int:
     return oid
 
 
-def _load(draft: Draft, oid: int) -> Vm:
+def _load(draft: Draft, oid: int, *, may_be_locked: bool = False) -> Vm:
     """Return a VM for editing. Raise ``Failure`` if it has ended or the caller lacks the right."""
-    vm = draft.call.load_authorized(Vm, oid, lifecycle.right(draft.call, "sched-action"))
+    call = draft.call
+    right = lifecycle.right(call, "sched-action")
+    vm = locks.load(call, Vm, oid, right) if may_be_locked else call.load_authorized(Vm, oid, right)
     if not vm.lifecycle_state.exists:
         raise engine.wrong_state("sched-action", vm)
     return draft.update(vm)

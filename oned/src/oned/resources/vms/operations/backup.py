@@ -1,6 +1,7 @@
 """The first part of a backup, which copies a VM's disks on their host."""
 
 from base64 import b64encode
+from dataclasses import replace
 from posixpath import dirname
 from typing import Literal
 
@@ -8,6 +9,7 @@ from oned.agent.protocol import Result, Work
 from oned.agent.protocol.backups import Await, Capture, SourceDisk
 from oned.model.calls.failures import Failure
 from oned.model.common import sealing
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.vms.backups import encryption, firmware_state, images, rows, settings, transfer
@@ -58,13 +60,22 @@ class _Copy(Operation):
         """
         call = run.call
         vm = run.vm
-        description = encryption.description(call, vm) if action == "capture" else ""
+        disks = settings.eligible(vm)
+        description = ""
+        if action == "capture":
+            backup = self._backup(run)
+            saved = run.draft.edit(Image, backup.image).backup_disk_ids
+            disks = [disk for disk in disks if int(disk["DISK_ID"]) in saved]
+            # A restored zone learns a backup's chain and job from this.
+            config = vm.backups if self.tracks else vm.backups.without_chain()
+            config = config.configured(BACKUP_JOB_ID=backup.job if backup.job >= 0 else "")
+            description = encryption.description(call, replace(vm, backups=config))
         capture = Capture(
             action=action,
             machine=work.machine(call, vm),
             disks=[
                 SourceDisk(disk=volumes.reference(call, disk), device=disk["TARGET"])
-                for disk in settings.selected(vm)
+                for disk in disks
             ],
             staging=self.staging(run),
             vm=vm.oid,
@@ -77,6 +88,8 @@ class _Copy(Operation):
             description=b64encode(description.encode()).decode(),
             may_pause=True,
         )
+        if vm.backups.checkpoint and not self.parent and call.has(Level.SAFE_DEFAULTS):
+            capture["spared"] = vm.backups.checkpoint
         firmware_state.include(vm, capture)
         return capture
 
@@ -84,6 +97,12 @@ class _Copy(Operation):
         """Return the staging directory. It is outside the VM's, which may move or be deleted."""
         directory = work.machine(run.call, run.vm)["directory"]
         return f"{dirname(directory)}/.backup-{run.vm.oid}-{self.label}"
+
+    def _backup(self, run: Run) -> Backup:
+        """Return the row of the VM's current backup."""
+        backup = run.draft.get(BACKUPS, run.vm.oid)
+        assert backup is not None
+        return backup
 
 
 class BackUp(_Copy):
@@ -99,7 +118,12 @@ class BackUp(_Copy):
 
         A VM with a TPM also makes the zone depend on its ``one_key``, which encrypts that state.
         """
-        self._reserve(run, self._backup(run))
+        self._reserve(run, backup := self._backup(run))
+        configured = settings.in_job(run.call, run.vm, backup.job)
+        if configured.backups.is_incremental and not self.tracks:
+            reason = settings.obstacle(settings.selected(configured), run.call)
+            run.log("W", f"This backup is a full one: {reason}")
+            run.warn(*settings.notes(configured, run.call))
         if firmware.tpm_model(run.vm) and not sealing.pin_key(run.draft):
             run.call.warn("The TPM's state is left out: the leader lacks the zone's one_key.")
         run.split_record(_HISTORY_ACTION)
@@ -216,7 +240,7 @@ class BackUp(_Copy):
         """
         backup = images.reserve(run.draft, run.vm, backup)
         rows.put(run.draft, backup)
-        config = run.vm.backups
+        config = settings.in_job(run.call, run.vm, backup.job).backups
         chain = run.draft.edit(Image, backup.image).increments
         self.label = backup.label
         self.tracks = config.chain == backup.image
@@ -237,12 +261,6 @@ class BackUp(_Copy):
         images.release(run.draft, backup)
         rows.put(run.draft, backup.waiting()._replace(interruptions=backup.interruptions + 1))
         return ABORT
-
-    def _backup(self, run: Run) -> Backup:
-        """Return the row of the VM's current backup."""
-        backup = run.draft.get(BACKUPS, run.vm.oid)
-        assert backup is not None
-        return backup
 
 
 class DiscardCopy(_Copy):

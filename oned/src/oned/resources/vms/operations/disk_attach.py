@@ -5,6 +5,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
+from oned.resources.vms.backups import settings as backups
 from oned.resources.vms.definition.spec import SIZE_MAX
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -41,7 +42,8 @@ class AttachDisk(Operation):
         self.given = {}  # It may have secrets, and the operation is stored.
         if run.began_in is State.RUNNING:
             devices.check_hotpluggable(run.vm, devices.get(run.vm, "DISK", self.disk_id))
-        run.warn(*origin.log_lines())
+        configured = backups.in_job(run.call, run.vm, run.vm.backups.job)
+        run.warn(*origin.log_lines(), *backups.notes(configured, run.call))
         devices.mark(run.vm, "DISK", self.disk_id)
         run.split_record(_HISTORY_ACTION)
         return self.create

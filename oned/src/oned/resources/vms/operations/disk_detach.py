@@ -43,7 +43,7 @@ class DetachDisk(Operation):
         volumes.check_saving(run.call, [disk])
         devices.mark(run.vm, "DISK", self.disk_id)
         run.split_record(_HISTORY_ACTION)
-        backups.rewrite_disk(run.vm, self.disk_id)
+        backups.rewrite_disk(run.call, run.vm, self.disk_id)
         if run.began_in is State.POWEROFF:
             return self._dispose(run)
         devices.check_hotpluggable(run.vm, disk)

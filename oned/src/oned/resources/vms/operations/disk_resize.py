@@ -52,7 +52,7 @@ class ResizeDisk(DiskChange):
         checks.image_rights(run, disk)
         checks.reserve_space(run, disk, self.size_mb - self.former_mb)
         run.split_record(_HISTORY_ACTION)
-        backups.rewrite_disk(run.vm, self.disk_id)
+        backups.rewrite_disk(run.call, run.vm, self.disk_id)
         records.set_size(run.draft, run.vm, self.disk_id, self.size_mb, check=True)
         return self.grow
 

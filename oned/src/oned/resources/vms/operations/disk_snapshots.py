@@ -124,7 +124,7 @@ class RevertDiskSnapshot(DiskChange):
             raise action_error("A read-only disk cannot be reverted")
         checks.no_system_snapshots(run.vm, "revert a disk")
         run.split_record(_HISTORY_REVERT)
-        backups.rewrite_disk(run.vm, self.disk_id)
+        backups.rewrite_disk(run.call, run.vm, self.disk_id)
         self.size_mb = int(disk["SIZE"])
         wanted_mb = self.tree(run).get(self.snapshot_id).size
         if wanted_mb > self.size_mb:

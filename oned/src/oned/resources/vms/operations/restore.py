@@ -21,6 +21,7 @@ from oned.resources.vms.storage import volumes
 from oned.template import Vector
 
 _HISTORY_ACTION = 60
+_AS_IMAGE = "Restore the backup as a new template to get that disk as an image."
 
 
 class RestoreBackup(Operation):
@@ -46,14 +47,17 @@ class RestoreBackup(Operation):
             raise action_error(f"Backup {image.oid} is from a dummy host, and has no data")
         self.increment_id = backups.chain(image, self.increment_id)[-1]["id"]
         # Older versions of OpenNebula did not record the disks.
-        saved = image.backup_disk_ids or {int(it["DISK_ID"]) for it in settings.selected(vm)}
+        saved = image.backup_disk_ids or settings.ids(settings.selected(vm))
         is_chosen = bool(self.disk_ids)
-        self.disk_ids = self.disk_ids or sorted(saved)
-        writable = {int(disk["DISK_ID"]) for disk in settings.eligible(vm)}
+        present = saved & settings.ids(vm.spec.vectors("DISK"))
+        self.disk_ids = self.disk_ids or sorted(present or saved)
+        for number in () if is_chosen else sorted(saved.difference(self.disk_ids)):
+            run.call.warn(f"Disk {number} was detached, and is left out. {_AS_IMAGE}")
+        writable = settings.ids(settings.eligible(vm))
         for number in self.disk_ids:
             if devices.find(vm, "DISK", number) is None:
                 raise action_error(
-                    f"VM disk does not exist: {number}. Restore the others one by one",
+                    f"VM disk does not exist: {number}. {_AS_IMAGE}",
                     attribute="DISK_ID",
                 )
             if number not in saved & writable:

@@ -14,6 +14,7 @@ from oned.model.common.ownership import CHOWNED
 from oned.resources.datastores import Datastore
 from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, BACKUP, NAME
+from oned.resources.vms.backups import locks
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import reading
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, ScheduledAction
@@ -61,7 +62,8 @@ def write(
     call = draft.call
     with checks.inside(NAME):
         new = reading.accept(call, old, vector, may_have_ended=may_have_ended)
-    call.authorize(needs(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))
+    check = locks.check if new.action == BACKUP else needs
+    call.authorize(check(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))
     if new.action == BACKUP and new.args != old.args:
         _warn_of_datastore(call, new)
     vm.sched_actions |= {new.id}

@@ -239,7 +239,7 @@ def _disk(
             vm.snapshots[number] = draft.edit(Image, int(disk["IMAGE_ID"])).snapshots
         disk = attributes.items("DISK", disk)
     else:
-        _volatile(disk, origin)
+        _volatile(vm, disk, origin)
     if not is_cdrom(disk):
         disk.setdefault("DEV_PREFIX", draft.call.config.default_device_prefix)
     if disk.get("IO") == "native" and disk.setdefault("CACHE", "none") not in {
@@ -252,8 +252,17 @@ def _disk(
     return disk
 
 
-def _volatile(disk: dict[str, str], origin: Origin) -> None:
-    """Validate a disk without an image, and fill in its FORMAT, DRIVER and other items in place."""
+def _has_increments(vm: Vm) -> bool:
+    """Return True if the VM has incremental backups, or is being created with that mode."""
+    mode = (vm.template.vector("BACKUP_CONFIG") or {}).get("MODE", "")
+    return vm.backups.is_incremental or vm.backups.chain >= 0 or mode.upper() == "INCREMENT"
+
+
+def _volatile(vm: Vm, disk: dict[str, str], origin: Origin) -> None:
+    """Validate a disk without an image, and fill in its FORMAT, DRIVER and other items in place.
+
+    The default format is raw, unless that would end the VM's incremental backups.
+    """
     kind = disk["TYPE"] = bare(disk.get("TYPE", ""))
     if kind.lower() not in {"fs", "swap"}:
         hint = misspelling_hint(disk, "IMAGE", "IMAGE_ID", "TYPE")
@@ -267,8 +276,9 @@ def _volatile(disk: dict[str, str], origin: Origin) -> None:
         del disk["FORMAT"]  # its meaning before OpenNebula 6
         disk.setdefault("FS", file_system)
         origin.warnings.append(f"DISK {disk['DISK_ID']}: FORMAT = {file_system} is read as FS.")
+    default = "qcow2" if _has_increments(vm) else "raw"
     disk["FORMAT"] = (
-        "raw" if kind.lower() == "swap" else disk.get("FORMAT", disk.get("DRIVER", "raw"))
+        "raw" if kind.lower() == "swap" else disk.get("FORMAT", disk.get("DRIVER", default))
     )
     checks.validate(attributes.VOLATILE_DISK, disk)
     disk |= checks.given(attributes.VOLATILE_DISK.canonical(disk))

@@ -122,8 +122,7 @@ def remove_disk(draft: Draft, vm: Vm, number: int) -> None:
     """Remove a DISK, and release its image unless another disk has the same one.
 
     Also delete the VM's record of its snapshots, its pending scheduled actions and its entry in
-    OS/BOOT. It leaves the backups' DISK_IDS too, unless ``reused_ids.forget_disk`` must keep it
-    there.
+    OS/BOOT and in the backups' DISK_IDS.
     """
     vm.snapshots.pop(number, None)
     reused_ids.forget_disk(draft, vm, number)
