@@ -93,6 +93,9 @@ def test_another_user_gets_a_new_tpm_from_a_restored_template(zone):
 def test_a_shared_backup_gives_no_tpm(zone):
     zone.admin("image.chown", BACKUP, 0, 0)
     zone.admin("image.chmod", BACKUP, 1, 1, 0, 1, 0, 0, 1, 0, 0)
+    with pytest.raises(Failure, match="MANAGE IMAGE"):
+        restore(zone)
+    zone.admin("image.chmod", BACKUP, 1, 1, 0, 1, 0, 0, 1, 1, 0)
     template = restore(zone)[0]
     assert "The backup is another user's" in of_template(zone, template, "TEMPLATE_WARNING")
     assert instantiate(zone, template)[0] is None

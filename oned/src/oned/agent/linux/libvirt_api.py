@@ -35,12 +35,13 @@ class Domain:
         self._connection = self._pointer("virConnectOpen", b"qemu:///system")
         self._domain = self._pointer("virDomainLookupByUUIDString", self._connection, uuid.encode())
 
-    def open_graphics(self) -> socket.socket:
+    def open_graphics(self, *, skips_password: bool) -> socket.socket:
         """Return a blocking socket connected to the domain's VNC server, whichever address that
-        listens on.
+        listens on. With ``skips_password``, the server asks this client for none.
         """
+        flags = 1 if skips_password else 0  # VIR_DOMAIN_OPEN_GRAPHICS_SKIPAUTH
         connection = socket.socket(
-            fileno=self._call("virDomainOpenGraphicsFD", c_int, self._domain, 0, 0)
+            fileno=self._call("virDomainOpenGraphicsFD", c_int, self._domain, 0, flags)
         )
         connection.setblocking(True)
         return connection

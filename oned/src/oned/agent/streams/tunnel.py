@@ -32,7 +32,7 @@ def serve(request: Mapping[str, Any], ready: Callable[[], None]) -> None:
         _relay(partial(domain.receive, stream), partial(domain.send, stream), lambda: None)
         return
     if request["service"] == "vnc":
-        peer = domain.open_graphics()
+        peer = domain.open_graphics(skips_password=request.get("skips_password", False))
     else:
         peer = asyncio.run(guest_ports.connect(request["nic"], request["ip"], request["port"]))
     ready()

@@ -30,7 +30,9 @@ def _console_options() -> Iterator[Option | Flag]:
     for kind in _CONSOLES:
         yield Flag("", f"--{kind}", f"Add a {kind.upper()} console")
         yield Option("", f"--{kind}-password", "password", "Its password")
-        yield Option("", f"--{kind}-listen", "ip", f"Its address (default {_EVERY_ADDRESS})")
+        yield Option(
+            "", f"--{kind}-listen", "ip", "Its address (loopback; all if it has a password)"
+        )
         yield Option("", f"--{kind}-keymap", "keymap", "Its keyboard layout")
 
 
@@ -165,7 +167,8 @@ def _console(given: Given, kind: str) -> dict[str, str]:
         given, PASSWD=f"{flag}-password", LISTEN=f"{flag}-listen", KEYMAP=f"{flag}-keymap"
     )
     if flag in given:
-        return {"TYPE": kind, "LISTEN": _EVERY_ADDRESS, **settings}
+        address = {"LISTEN": _EVERY_ADDRESS} if settings.get("PASSWD") else {}
+        return {"TYPE": kind, **address, **settings}
     if settings:
         raise ValueError(f"The options {flag}-* need {flag}.")
     return {}

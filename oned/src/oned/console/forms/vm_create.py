@@ -23,12 +23,11 @@ from oned.console.forms.vm_base import (
 from oned.console.forms.vm_storage import PlacedVm
 from oned.console.names import Names
 from oned.console.views.vms import user_inputs
-from oned.model.access.permissions import Right
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure, action_error
 from oned.resources import images
 from oned.resources.templates import template_details
-from oned.resources.templates.vm_templates import VmTemplate, is_for_routers
+from oned.resources.templates.vm_templates import VmTemplate, is_for_routers, load_usable
 from oned.resources.vms import attributes
 from oned.resources.vms.contextualization import authorized_keys
 from oned.resources.vms.storage import disks
@@ -55,7 +54,7 @@ class CreateVm(PlacedVm):
     @cached_property
     def source(self) -> VmTemplate:
         """The VM template. Raises ``Failure`` if the user may not use it, or it is for routers."""
-        template = self.viewer.call().load_authorized(VmTemplate, self.id, Right.USE, lock=False)
+        template = load_usable(self.viewer.call(), self.id, lock=False)
         if is_for_routers(template):
             raise action_error("This template is for virtual routers, and cannot create a VM")
         return template

@@ -27,8 +27,8 @@ _RIGHTS = {"none": Right(0), "view": Right.USE, "operate": Right.USE | Right.MAN
 _EFFECTS = {
     "none": "This gives them no access. Any that they have in another way stays, and so do their"
     " SSH keys and passwords in the guest.",
-    "view": "They can see the VM, its graphs and log, and its settings, with any unencrypted"
-    " passwords. By default, they cannot change it or open its screen.",
+    "view": "They can see the VM, its graphs and log, and its settings, without passwords or user"
+    " data. By default, they cannot change it or open its screen.",
     "operate": "By default, they can open its screen, start, stop, change and share it, and"
     " terminate it, which deletes its disks. For SSH, they also need a key in the guest.",
 }

@@ -26,7 +26,7 @@ from oned.model.calls.failures import wrong_parameter
 from oned.model.pools import objects
 from oned.model.tables import series
 from oned.model.tables.entry import Value
-from oned.resources.vms.history import lines
+from oned.resources.vms.history import lines, owners
 from oned.resources.vms.model import Vm
 from oned.resources.zone import audit
 from oned.transactions.database import ReplicatedDatabase
@@ -247,8 +247,11 @@ class ActivityView(TaskView):
 
         Only the last ``ERRORS_OF_A_VM`` are read.
         """
-        reader = self.viewer.services.database.reader
-        for line in lines.newest(reader, oid, _ERROR_LINE, ERRORS_OF_A_VM):
+        call = self.viewer.call()
+        first = owners.first_line(call, oid)
+        for line in lines.newest(call.reader, oid, _ERROR_LINE, ERRORS_OF_A_VM):
+            if line.number < first:
+                return
             if line.is_error and (not self.query.until or line.time < self.query.until):
                 yield failed_tasks.of_line(oid, line)
 

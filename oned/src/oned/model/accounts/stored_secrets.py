@@ -45,7 +45,7 @@ _USER_SECRETS = (
     BodyPath(None, f"**/{'|'.join(_USER_ATTRIBUTES)}"),
 )
 _GRAPHICS = BodyPath(None, "**/GRAPHICS")
-_CONSOLE_PASSWORD = BodyPath(None, "PASSWD")
+_CONSOLE_PASSWORD = BodyPath(None, "PASSWD|GENERATED_PASSWD")
 _GUEST_PASSWORDS = ("PASSWORD_BASE64", "CRYPTED_PASSWORD", "CRYPTED_PASSWORD_BASE64")
 """Items of a context. Its PASSWORD is an encrypted attribute."""
 _GUEST_ELEMENTS = BodyPath(None, f"**/{'|'.join(_GUEST_PASSWORDS)}")

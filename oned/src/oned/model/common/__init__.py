@@ -11,7 +11,7 @@ lists          selects the objects of a list; ``joins`` adds ID sets to their XM
 checks         validates templates; ``restrictions`` compares restricted attributes
 guards         keeps the protective attributes that an update omits
 former_defaults  keeps an unsafe default for the stored objects that depend on it
-sealing        encrypts and decrypts secret attributes
+sealing        encrypts and decrypts secret attributes; ``secrecy`` hides secrets from onlookers
 references     resolves the objects that a template names; ``dangling`` warns of unusable ones
 dependents     answers what uses an object; ``weak_references`` declares what a template names
 acting         creates objects for other users; ``authorship`` tracks who wrote privileged values

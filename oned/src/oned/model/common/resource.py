@@ -17,6 +17,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, Reaction
 from oned.model.calls.failures import internal_error
 from oned.model.common.authorship import Authorship
+from oned.model.common.secrecy import Conceal
 from oned.model.federation import scopes
 from oned.model.pools import names
 from oned.model.pools.objects import Kind, PoolObject
@@ -157,6 +158,8 @@ class Resource[T: PoolObject]:
         usage: the object's usage in the quotas of its user and group; ``chown`` moves it.
         show: renders the part of a stored body that the caller may read.
         show_all: does the same for the ids and bodies of a list, if that saves queries.
+        conceal: removes from the finished XML what onlookers may not see: see ``secrecy``.
+        decrypted: completes the XML of an ``info`` that asks for decryption.
         authorship: its privileged values, whose author ``update`` and ``chown`` keep.
         side_table: data from other tables that is shown with the object.
     """
@@ -181,6 +184,8 @@ class Resource[T: PoolObject]:
     usage: Callable[[T], Usage] = _no_usage
     show: Callable[[Call, int, str], str] = _as_stored
     show_all: Callable[[Call, list[int], list[str]], list[str]] | None = None
+    conceal: Conceal | None = None
+    decrypted: Callable[[str], str] = str
     authorship: Authorship[T] | None = None
     side_table: SideTable | None = None
 

@@ -41,6 +41,7 @@ from oned.model.common import (
     ownership,
     restrictions,
     sealing,
+    secrecy,
 )
 from oned.model.common.lists import Chosen, Listing
 from oned.model.common.resource import Resource, Verb
@@ -141,6 +142,8 @@ def register_info[T: PoolObject](
         body = dangling.shown(call, resource.model, body)
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
         body = joins.joined(call.reader, resource.kind, oid, body)
+        body = resource.decrypted(body) if decrypt else body
+        body = secrecy.shown(call, resource.kind.type, resource.conceal, body)
         if resource.side_table is None:
             return body
         return markup.extended(body, resource.side_table.in_info(call, oid))
@@ -173,6 +176,8 @@ def show_pool[T: PoolObject](call: Call, resource: Resource[T], found: list[Row]
         shown = list(map(partial(resource.show, call), oids, shown, strict=False))
     if kind.relations:
         shown = list(map(partial(joins.joined, call.reader, kind), oids, shown, strict=False))
+    if resource.conceal and not call.caller.is_admin:
+        shown = [secrecy.shown(call, kind.type, resource.conceal, body) for body in shown]
     if resource.side_table is not None:
         behind = resource.side_table.in_list(call, oids)
         shown = [part for pair in zip(shown, behind, strict=True) for part in pair]

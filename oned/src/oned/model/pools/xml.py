@@ -16,6 +16,7 @@ from lxml import etree
 from oned.model.pools import markup
 from oned.template import Template
 
+_EDITING_PARSER = etree.XMLParser(resolve_entities=False, huge_tree=True, strip_cdata=False)
 _PARSER = etree.XMLParser(
     resolve_entities=False,
     no_network=True,
@@ -120,6 +121,16 @@ def masked(body: str, is_shown: Callable[[str, str], bool], mask: str) -> str:
         return leaf(tag, text and (text if is_shown(str(root.tag), path[1:]) else mask))
 
     return render(root, "")
+
+
+def tree(body: str) -> etree._Element:
+    """Parse a body for editing. Its CDATA sections are kept."""
+    return etree.fromstring(body, _EDITING_PARSER)
+
+
+def text_of(root: etree._Element) -> str:
+    """Return the XML of an edited ``tree``."""
+    return etree.tostring(root, encoding="unicode")
 
 
 def ids(name: str, numbers: Iterable[int]) -> str:

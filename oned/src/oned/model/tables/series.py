@@ -36,16 +36,18 @@ class Series:
         """Build the row that stores the XML ``body`` as entry ``number`` of VM ``oid``."""
         return Piece(key(oid, number), body)
 
-    def read(self, reader: Reader, oid: int, having: str = "", most: int = READ_MAX) -> str:
+    def read(
+        self, reader: Reader, oid: int, having: str = "", most: int = READ_MAX, *, first: int = 0
+    ) -> str:
         """Return the concatenated XML of the rows of the VM ``oid``, oldest first.
 
-        Only rows that contain the text ``having`` are included, and of those only the newest
-        ``most``.
+        Only rows from the number ``first`` on that contain the text ``having`` are included, and of
+        those only the newest ``most``.
         """
         rows = reader.rows(
             f"SELECT body FROM {self.table} WHERE oid >= ? AND oid < ?"  # noqa: S608  # a constant
             " AND instr(body, ?) ORDER BY oid DESC LIMIT ?",
-            (oid * _NUMBERS, (oid + 1) * _NUMBERS, having, most),
+            (key(oid, first), (oid + 1) * _NUMBERS, having, most),
         )
         return "".join([str(body) for (body,) in reversed(rows)])
 

@@ -47,6 +47,7 @@ def origin(call: Call, app: App, market: Marketplace) -> Image:
     with referenced():
         image = call.load(Image, app.origin_id)
     call.authorize(needs(Right.USE, image, Image.KIND))
+    call.authorize(needs(Right.MANAGE, image, Image.KIND, lock=False))  # All can read an app.
     _copier(call, image, market)
     return image
 

@@ -56,7 +56,7 @@ def register(registry: Registry) -> None:
         "one.image.restore",
         _restore,
         *(integer("id"), integer("datastore_id"), template("options")),
-        rights=verbs.needed(Right.USE, Image.KIND),
+        rights=verbs.needed(Right.MANAGE, Image.KIND),
         summary="Create a VM template and images from a backup, with the rights for those",
     )
 
@@ -91,7 +91,7 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
         The template's ID and the images' IDs, separated by spaces. With the option DISK_ID, only
         that disk is restored, and the template's ID is -1.
     """
-    if not call.load_authorized(Image, oid, Right.USE).is_backup:
+    if not call.load_authorized(Image, oid, Right.MANAGE, lock=False).is_backup:
         raise action_error("Can only restore images of type BACKUP", attribute="IMAGE_ID")
     datastore = call.load_authorized(Datastore, datastore_id, Right.USE)
     checks.review(call, _OPTIONS, options := given.accept())

@@ -14,7 +14,7 @@ from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, dependents, sealing, verbs, weak_references
+from oned.model.common import checks, dependents, sealing, secrecy, verbs, weak_references
 from oned.model.common.resource import Resource, at_most
 from oned.model.common.weak_references import ById
 from oned.model.pools import search
@@ -148,6 +148,7 @@ RESOURCE: Resource[Datastore] = Resource(
     cascade=clusters.leave_all,
     after_update=_updated,
     quota=at_most(4 << 20),
+    conceal=secrecy.only_visible({"IMAGES": ObjectType.IMAGE}),
 )
 dependents.declare(clusters.membership(Datastore))
 weak_references.declare(

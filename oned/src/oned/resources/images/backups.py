@@ -3,6 +3,7 @@
 from oned.agent.protocol.backups import DUMMY_SOURCE, Delete, Link
 from oned.agent.protocol.repositories import Repository
 from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, action_error, transient
 from oned.model.tables import orders, rows
@@ -101,6 +102,8 @@ def load_readable(call: Call, oid: int, increment: int) -> Image:
     image = call.load_authorized(Image, oid, Right.USE)
     if not image.is_backup:
         raise action_error("Image has to be of type BACKUP", attribute="IMAGE_ID")
+    # It has the VM's disks and its context. A lock against deletion does not stop a restore.
+    call.authorize(needs(Right.MANAGE, image, Image.KIND, lock=False))
     if image.has_failed and (reason := hold(call, image)):
         raise action_error(reason, attribute="IMAGE_ID")
     if not image.source or image.state not in (State.READY, State.LOCKED):

@@ -36,7 +36,8 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
 
     Raises:
         Failure: there is no such image, the caller may not use it, or its type, state or size
-            forbid it; its datastore has no space for a clone; or, after a restore, an unknown VM
+            forbid it; the disk would write to a persistent image that the caller may not manage;
+            its datastore has no space for a clone; or, after a restore, an unknown VM
             may be using the persistent image.
     """
     call = draft.call
@@ -67,10 +68,8 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         with checks.about("SIZE"):
             check_space(call, call.view(Datastore, image.datastore_id), size)  # for the clone
     inherited = {name: image.template.get(name) for name in attributes.OF_DISKS.fields}
-    image.vms.add(vm.oid)
-    image.update_state()
     datastore = call.view(Datastore, image.datastore_id)
-    return {
+    completed = {
         **datastore.disk_defaults,
         **checks.given(attributes.OF_DISKS.canonical(inherited)),
         "READONLY": types.BOOLEAN.format(checks.is_yes(inherited, "READONLY")),
@@ -79,6 +78,11 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         **_datastore_keys(datastore),
         "SIZE": str(size),
     }
+    if image.persistent and not checks.is_yes(completed, "READONLY"):
+        call.authorize(needs(Right.MANAGE, image, Image.KIND, lock=False))
+    image.vms.add(vm.oid)
+    image.update_state()
+    return completed | image_keys(image)
 
 
 @referenced()

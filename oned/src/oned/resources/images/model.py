@@ -12,7 +12,7 @@ from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
 from oned.model.calls.failures import dated, internal_error, not_supported
 from oned.model.calls.reason_codes import ReasonCode
-from oned.model.common import checks
+from oned.model.common import checks, secrecy
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.elements import (
     ID,
@@ -369,6 +369,9 @@ RESOURCE: Resource[Image] = Resource(
     after_update=_updated,
     handed_over=Image.hide_url_secrets,
     show=_shown,
+    conceal=secrecy.only_visible(
+        {"VMS": ObjectType.VM, "CLONES": ObjectType.IMAGE, "APP_CLONES": ObjectType.MARKETPLACEAPP}
+    ),
     quota=at_most(64 << 10),
     usage=Image.usage,
 )

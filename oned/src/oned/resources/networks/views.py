@@ -6,11 +6,10 @@ Functions that return ``Steps`` yield their cost as they go, so that the server 
 from collections.abc import Iterator
 
 from oned.model.access.acl import ObjectType
-from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.slices import QUERY, UNPARSED, Steps
+from oned.model.common import secrecy
 from oned.model.pools import xml
-from oned.model.pools.objects import MODELS
 from oned.resources.networks import holders, router_ports, updates
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import StoredLeases
@@ -61,7 +60,7 @@ def with_leases(call: Call, oid: int, body: str) -> str:
         yield len(body)
         ranges = []
         used = 0
-        vms = _visible(own, router_ports.vms(own, oid))
+        vms = secrecy.visible_ids(own, router_ports.vms(own, oid))
         for address_range in network.ranges:
             stored = StoredLeases(own, oid, address_range)
             parts = []
@@ -140,21 +139,8 @@ def _visible_holders(call: Call, among: set[int]) -> set[int]:
     return {HELD} | {
         holders.of(kind, oid)
         for kind, oids in by_type.items()
-        for oid in _visible(call, oids, kind)
+        for oid in secrecy.visible_ids(call, oids, kind)
     }
-
-
-def _visible(call: Call, oids: set[int], of: ObjectType = ObjectType.VM) -> set[int]:
-    """Return the IDs of those objects of type ``of`` that the caller may see."""
-    kind = MODELS[of].KIND
-    may_see = access.visible(call.caller, kind, call.rules, call.reader)
-    if not may_see.sql:
-        return oids
-    sql = (
-        f"SELECT oid FROM {kind.table} INDEXED BY {kind.table}_access"  # noqa: S608  # constants
-        f" WHERE oid IN (SELECT value FROM json_each(?)) AND ({may_see.sql})"
-    )
-    return {int(oid or 0) for (oid,) in call.reader.rows(sql, (str([*oids]), *may_see.parameters))}
 
 
 def _leases(of: Range, used: list[tuple[int, int]]) -> str:
@@ -196,7 +182,7 @@ def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
     """
     pending = updates.pending(call, network)
     state = updates.UPDATE_FAILURE if updates.ERROR in pending.values() else updates.READY
-    shown = vms | _visible(call, set(pending)) if pending else vms
+    shown = vms | secrecy.visible_ids(call, set(pending)) if pending else vms
     lists = {
         f"{status}_VMS": [vm for vm in shown if pending.get(vm, updates.UPDATED) == status]
         for status in updates.STATUSES
@@ -207,7 +193,7 @@ def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
 def _network(call: Call, network: Network, ranges: str, used: int, vms: set[int]) -> Steps[str]:
     """Render the ``<VNET>`` element, from its ranges' XML, its lease count and the VMs to list."""
     if routers := router_ports.routers(call, network.oid):
-        routers = _visible(call, routers, ObjectType.VROUTER)
+        routers = secrecy.visible_ids(call, routers, ObjectType.VROUTER)
     computed = {
         "VROUTERS": xml.ids("VROUTERS", routers),
         "USED_LEASES": f"<USED_LEASES>{used}</USED_LEASES>",

@@ -11,7 +11,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.slices import QUERY, Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, verbs, weak_references
+from oned.model.common import checks, footprint, secrecy, verbs, weak_references
 from oned.model.common.resource import Resource
 from oned.model.common.weak_references import ById
 from oned.model.pools.objects import NO_OID
@@ -82,6 +82,7 @@ RESOURCE: Resource[SecurityGroup] = Resource(
     quota=footprint.within(_KIND, SIZE_MAX),
     show=lambda call, oid, body: _with_vms(call, [oid], [body])[0],
     show_all=_with_vms,
+    conceal=secrecy.only_visible({f"{state}_VMS": ObjectType.VM for state in STATES}),
 )
 weak_references.declare(SecurityGroup, "secgroup", ById(ObjectType.NET, "TEMPLATE/RULE/NETWORK_ID"))
 

@@ -35,6 +35,7 @@ from oned.model.common import (
     ownership,
     restrictions,
     sealing,
+    secrecy,
     verbs,
     weak_references,
 )
@@ -52,7 +53,7 @@ from oned.resources.templates import own_images, template_details
 from oned.resources.templates.service_owners import for_service_owner
 from oned.resources.vms import attributes
 from oned.resources.vms.contextualization import authorized_keys
-from oned.resources.vms.definition import allocation, client_saves, spec
+from oned.resources.vms.definition import allocation, client_saves, concealing, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.scheduler import explanation
@@ -143,6 +144,7 @@ RESOURCE: Resource[VmTemplate] = Resource(
     before_update=lambda call, found, new: client_saves.tidy(call, new, found.template),
     after_update=_updated,
     quota=partial(footprint.limit, KIND),
+    conceal=concealing.of_template,
     authorship=AUTHORSHIP,
 )
 ownership.CHOWNED.of(VmTemplate)(authorized_keys.warn_after_chown)
@@ -297,10 +299,21 @@ def insert(draft: Draft, name: str, new: Template, *, is_trusted: bool) -> VmTem
     return created
 
 
+def load_usable(call: Call, oid: int, *, lock: bool = True) -> VmTemplate:
+    """Load a template to copy or instantiate, or raise ``Failure``. It must not be saved.
+
+    For an onlooker, it has RANDOM_PASSWD instead of its console's password.
+    """
+    source = call.load_authorized(VmTemplate, oid, Right.USE, lock=lock)
+    if secrecy.is_onlooker(call, source, KIND.type):
+        concealing.randomize_password(source.template)
+    return source
+
+
 def _clone(call: Call, oid: int, name: str, recursive: bool) -> int:
     """Copy a template, and its images too if ``recursive``. Return the copy's ID."""
-    source = call.load(VmTemplate, oid)
-    call.authorize(needs(Right.USE, source, KIND), create(KIND))
+    call.authorize(needs(Right.USE, call.view(VmTemplate, oid), KIND), create(KIND))
+    source = load_usable(call, oid)
     with Draft(call) as draft:
         copy = insert(draft, name, source.template, is_trusted=AUTHORSHIP.is_trusted(call, source))
         if recursive:
@@ -360,7 +373,7 @@ def _create_vm(
 
     With ``persistent``, the template and its images are copied first, and the VM uses the copies.
     """
-    source = call.load_authorized(VmTemplate, oid, Right.USE)
+    source = load_usable(call, oid)
     if is_for_routers(source):
         raise action_error("Virtual router templates cannot be instantiated")
     origin = merge(call, source, given)
@@ -493,4 +506,5 @@ def _info(call: Call, oid: int, extended: bool, decrypt: bool) -> str:
     if extended:
         template_details.extend(call, stored.template, stored.uid)
     body = dangling.shown(call, VmTemplate, stored.body())
-    return sealing.shown(call, VmTemplate, body, clear=decrypt)
+    body = sealing.shown(call, VmTemplate, body, clear=decrypt)
+    return secrecy.shown(call, KIND.type, RESOURCE.conceal, body)

@@ -18,6 +18,7 @@ from oned.model.common import (
     dependents,
     footprint,
     ownership,
+    secrecy,
     usage,
     verbs,
     weak_references,
@@ -115,6 +116,7 @@ RESOURCE: Resource[VirtualRouter] = Resource(
     usage=lambda router: interfaces.quota_usage(router.nics),
     delete_blocker=_locked_vm,
     cascade=_tear_down,
+    conceal=secrecy.without_named_secrets,
 )
 weak_references.declare(
     VirtualRouter,
@@ -205,7 +207,7 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
         raise action_error(
             "A template ID was not provided, and the virtual router does not have a default one"
         )
-    source = call.load_authorized(vm_templates.VmTemplate, template_id, Right.USE)
+    source = vm_templates.load_usable(call, template_id)
     if not vm_templates.is_for_routers(source):
         raise action_error("Only virtual router templates are allowed. Set VROUTER = YES")
     origin = replace(vm_templates.merge(call, source, extra), fixed=router.vm_attributes())

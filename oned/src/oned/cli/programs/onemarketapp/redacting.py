@@ -6,13 +6,11 @@ from collections.abc import Iterator
 lazy from lxml.etree import _Element
 
 from oned.cli.terminal import echo
+from oned.template import secret_names
 from oned.template.types import BOOLEAN
 from oned.template.user_inputs import UserInput
 lazy from oned.cli.toolkit.session import Session
 
-_SECRET_NAME = re.compile(
-    r"PASSW(OR)?D|PASSPHRASE|SECRET|CREDENTIAL|(PRIVATE|API|ACCESS)_?KEY|(^|_)(PASS|PSK|TOKEN)(_|$)"
-)
 _VARIABLE = re.compile(r"\$(\w+)(\[[^\]]*\])?")
 
 
@@ -33,7 +31,7 @@ def without_secrets(
     def keeps(path: str, value: str) -> bool:
         """Return True if the attribute holds no secret. Otherwise print that it is left out."""
         name = path.rpartition("/")[2]
-        if not value or not (path in paths or name in paths or _SECRET_NAME.search(name)):
+        if not value or not (path in paths or name in paths or secret_names.is_secret(name)):
             return True
         variable = _VARIABLE.fullmatch(value)
         if (variable and (variable[1] in inputs or variable[2])) or (

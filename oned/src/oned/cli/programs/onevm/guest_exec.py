@@ -9,7 +9,7 @@ import click
 from oned.cli.command import EXIT_ERROR, ResourceCommand, argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
-from oned.cli.toolkit.resource import Resource
+from oned.cli.toolkit.resource import CommandError, Resource
 lazy from oned.cli.client import ClientError
 lazy from oned.cli.toolkit.outages import is_outage
 lazy from oned.cli.toolkit.session import Session
@@ -82,6 +82,8 @@ def _result(session: Session, vm: int) -> dict[str, str]:
         else:
             result = {str(item.tag): item.text or "" for item in items}
             failures = 0
+            if not result:
+                raise CommandError(f"VM {vm} has a new owner, so the command's result is lost.")
             if result.get("STATUS", "EXECUTING") != "EXECUTING":
                 return result
         time.sleep(_POLL_SECONDS)

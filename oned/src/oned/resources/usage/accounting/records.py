@@ -15,12 +15,13 @@ from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Registry, integer
-from oned.model.common import lists, sealing
+from oned.model.common import lists, sealing, secrecy
 from oned.model.common.lists import Parts, Stream
 from oned.model.leaps import Leaps
 from oned.model.pools import markup
 from oned.model.pools.paths import BodyFields
 from oned.model.tables import rows
+from oned.resources.vms.definition import concealing
 from oned.resources.vms.history import ledger
 from oned.resources.vms.history.ledger import LEDGER, NEVER, Account
 from oned.resources.vms.model import Vm
@@ -57,7 +58,10 @@ def first_time(call: Call) -> int:
 
 
 class Selection:
-    """The records that match a pool filter: the caller's own, and those of VMs that they may use.
+    """The records that match a pool filter: as far as the caller may see them.
+
+    A record belongs to the user and group that had the VM then. The caller sees their own records,
+    those of groups whose VMs they may use, and the present owner's of any VM that they may use.
 
     Raises:
         Failure: the filter is invalid, or the ledger is incomplete.
@@ -73,9 +77,10 @@ class Selection:
         own = access.visible(call.caller, Vm.KIND, call.rules, call.reader, only_own=True)
         self._visible = usable
         if usable.sql:
+            groups = access.numbers(call.rules.visible(call.caller, Vm.KIND.type).gids)
             self._visible = access.Condition(
-                f"{own.sql} OR EXISTS (SELECT 1 FROM vm_pool INDEXED BY vm_pool_access"
-                f" WHERE oid = vm AND ({usable.sql}))",
+                f"{own.sql} OR gid IN ({groups}) OR (uid, gid) IN (SELECT uid, gid FROM vm_pool"
+                f" INDEXED BY vm_pool_access WHERE oid = vm AND ({usable.sql}))",
                 own.parameters + usable.parameters,
             )
         self._uid = call.caller.uid if flag == lists.MINE else flag
@@ -190,6 +195,8 @@ def _render(call: Call, row: Account, vm: Vm) -> str:
     summary = ledger.summarize(vm, None)
     summary.spec.set("TM_MAD_SYSTEM", record.tm_mad)  # OpenNebula's schema requires it
     body = sealing.shown(call, Vm, summary.body())
+    if secrecy.is_onlooker(call, vm, Vm.KIND.type):
+        body = concealing.of_record(call, body)
     if traffic := row.traffic or ("" if row.etime else ledger.traffic(call, record)):
         body = _MONITORING.replace(body, f"<MONITORING>{traffic}</MONITORING>")
     return markup.extended(record.to_xml(), body)

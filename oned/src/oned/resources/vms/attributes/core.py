@@ -52,6 +52,7 @@ _GRAPHICS: Fields = {
     "KEYMAP": fields.GRAPHICS["KEYMAP"].lenient(),  # QEMU does not start with one that it lacks
     "PORT": Integer(5900, 65535),
     "PASSWD": TEXT,
+    "GENERATED_PASSWD": TEXT,
     "RANDOM_PASSWD": BOOLEAN.lenient("YES"),
 }
 _DISK: Fields = {

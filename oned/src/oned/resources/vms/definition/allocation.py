@@ -12,9 +12,10 @@ from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.vms import callers
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.definition import spec
+from oned.resources.vms.definition import concealing, spec
 from oned.resources.vms.history import transitions
 from oned.resources.vms.history.events import CREATION, Event, Stage
+from oned.resources.vms.machine import consoles
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import file_images, initial_tpm
@@ -27,6 +28,8 @@ RESOURCE: Resource[Vm] = Resource(
     usage=demand.usage,
     quota=at_most(spec.SIZE_MAX),
     after_update=spec.updated,
+    conceal=concealing.of_vm,
+    decrypted=consoles.with_password,
 )
 
 

@@ -158,6 +158,9 @@ def _set_machine(run: Run, merged: Template) -> None:
     sealing.unseal(run.call, Vm.KIND, scratch.template)
     run.warn(*hardware.warnings(scratch.template))
     hardware.resolve(scratch, run.call.fresh)
+    generated = hardware.section(vm, "GRAPHICS").get(hardware.GENERATED_PASSWORD)
+    if generated and (graphics := hardware.section(scratch, "GRAPHICS")):  # The guest may have it.
+        scratch.spec.set("GRAPHICS", Vector({**graphics, hardware.GENERATED_PASSWORD: generated}))
     _copy(scratch.spec, vm.spec, _MACHINE)
     internal = {key: system.get(key, "") for key in hardware.INTERNAL_ITEMS}
     internal |= {key: value for key, value in system.items() if key.startswith(_FIXED)}

@@ -1,8 +1,5 @@
 """Adds the graphical console, video and input devices to a libvirt domain's XML."""
 
-from base64 import urlsafe_b64encode
-from hashlib import sha256
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes
@@ -10,7 +7,7 @@ from oned.model.tables import at_rest
 from oned.resources.vms import bus_addresses
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.domain.device_xml import add, add_address
-from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine import consoles, hardware
 from oned.resources.vms.machine.hardware import section
 from oned.resources.vms.model import Vm
 
@@ -34,7 +31,7 @@ def check(_call: Call, vm: Vm) -> None:
 def build(domain: Domain) -> None:
     """Add the VM's VNC or SPICE console, video device and input devices to the domain."""
     if graphics := section(domain.vm, "GRAPHICS"):
-        items = {**domain.defaults.vector("GRAPHICS"), **graphics}
+        items = consoles.secured({**domain.defaults.vector("GRAPHICS"), **graphics})
         if at_rest.is_sealed(items.get("PASSWD", "")):
             items["PASSWD"] = unknown_password(domain.call)
         add(
@@ -50,8 +47,7 @@ def build(domain: Domain) -> None:
 
 def unknown_password(call: Call) -> str:
     """Return a random password, which locks a console whose own password cannot be decrypted."""
-    digest = sha256(f"locked console {call.fresh}".encode()).digest()
-    return hardware.cut_password("VNC", urlsafe_b64encode(digest).decode())
+    return consoles.random_password(call, "locked console")
 
 
 def finish(domain: Domain) -> None:

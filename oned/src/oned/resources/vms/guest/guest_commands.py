@@ -48,8 +48,9 @@ class Poll(NamedTuple):
 
 
 def show(vm: Vm, **items: str) -> None:
-    """Merge ``items`` into the VM's QEMU_GA_EXEC attribute."""
-    vm.spec.set(NAME, Vector({**hardware.section(vm, NAME), **items}))
+    """Merge ``items`` into the VM's QEMU_GA_EXEC, unless a change of owner has removed that."""
+    if command := hardware.section(vm, NAME):
+        vm.spec.set(NAME, Vector({**command, **items}))
 
 
 def end(draft: Draft, vm: Vm, status: str, **items: str) -> None:

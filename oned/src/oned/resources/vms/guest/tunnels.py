@@ -15,7 +15,7 @@ from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.model import Network
 from oned.resources.vms import lifecycle
 from oned.resources.vms.lifecycle import work
-from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine import consoles, hardware
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
@@ -56,6 +56,8 @@ def resolve(call: Call, wanted: Wanted) -> Destination:
         and hardware.section(vm, "GRAPHICS").get("TYPE", "").lower() != "vnc"
     ):
         raise action_error(f"VM {vm.oid} has no GRAPHICS with TYPE = VNC")
+    if wanted.service == "vnc" and consoles.has_only_generated(vm):
+        request["skips_password"] = True  # It guards only the port on the network.
     if wanted.service == "tcp":
         nic = _choose_nic(vm, wanted.nic_id)
         if not _is_leased(call, vm, nic):

@@ -15,7 +15,7 @@ from oned.resources.vms import domain
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.contextualization import context_paths
 from oned.resources.vms.domain.device_xml import Drive
-from oned.resources.vms.machine import firmware, hardware
+from oned.resources.vms.machine import consoles, firmware, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links
 from oned.resources.vms.storage import disks, file_images, initial_tpm, initial_variables, volumes
@@ -93,8 +93,10 @@ def take_over(call: Call, vm: Vm, port: int = 0, former_epoch: int = 0) -> TakeO
 def boot(call: Call, vm: Vm) -> Boot:
     """Build the work that boots a VM, with its domain XML and context variables.
 
-    Secrets in the context stay encrypted, because the order is stored.
+    Secrets in the context stay encrypted, because the order is stored. A console that would be
+    open to the network first gets a password, which is written into ``vm``.
     """
+    consoles.protect(call, vm, vm.current_history.hid)
     where = machine(call, vm)
     context = hardware.section(vm, "CONTEXT")
     drives = [drive(call, disk) for disk in vm.spec.vectors("DISK")]

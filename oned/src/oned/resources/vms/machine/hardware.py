@@ -33,7 +33,10 @@ VNC_PASSWORD_BYTES = 8
 
 PASSWORD_BYTES = {"VNC": VNC_PASSWORD_BYTES, "SPICE": 59}
 
-_SECRET = ("PASSWD", "RANDOM_PASSWD")
+GENERATED_PASSWORD = "GENERATED_PASSWD"  # noqa: S105  # a name
+"""The item of GRAPHICS that only the server sets: see ``consoles``."""
+
+_SECRET = ("PASSWD", "RANDOM_PASSWD", GENERATED_PASSWORD)
 
 _VERSION = "HARDWARE_VERSION"
 """The item of OS that legacy VMs lack: see ``is_legacy``.
@@ -449,6 +452,7 @@ def complete_graphics(values: dict[str, str], random_password: str) -> None:
     if values.get("TYPE", "NONE") == "NONE":
         values.clear()
         return
+    values.pop(GENERATED_PASSWORD, None)
     if at_rest.is_sealed(values.get("PASSWD", "")):
         values["PASSWD"] = random_password
     elif checks.is_yes(values, "RANDOM_PASSWD"):

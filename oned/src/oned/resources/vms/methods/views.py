@@ -18,13 +18,16 @@ from oned.model.calls.registry import (
     integer,
     string,
 )
-from oned.model.common import lists, sealing, verbs
+from oned.model.common import lists, sealing, secrecy, verbs
 from oned.model.common.lists import Listing, Parts, Stream
 from oned.model.pools import objects
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.tables import series
+from oned.model.tables.entry import Row
 from oned.model.vm_states import ACTIVE, State
+from oned.resources.vms.definition import concealing
 from oned.resources.vms.definition.allocation import RESOURCE
+from oned.resources.vms.history import owners
 from oned.resources.vms.methods import display
 from oned.resources.vms.methods.search import Query
 from oned.resources.vms.model import Vm
@@ -34,6 +37,7 @@ _NOT_DONE = -1
 _LAST_STATE = 11
 _SEARCHED_AT_ONCE = 128 * 1024
 _RECORDS = BodyPath(Vm.KIND, "HISTORY_RECORDS")
+_UID = BodyPath(None, "UID")
 _STATE = BodyFields(Vm.KIND, "STATE")
 _POLLED = BodyFields(Vm.KIND, "LAST_POLL", "MONITORING")
 
@@ -60,13 +64,18 @@ def register(registry: Registry) -> None:
         _log,
         integer("id"),
         rights=verbs.needed(Right.USE, Vm.KIND),
-        summary="All that happened to a virtual machine, as XML (not in OpenNebula)",
+        summary="What happened to a virtual machine, as XML (not in OpenNebula)",
     )
 
 
 def _with_sample(call: Call, oid: int, body: str) -> str:
     """Return a VM's full XML for clients, with its latest monitoring sample if it is active."""
     return _sampled(call, oid, display.full(call, oid, body))
+
+
+def _for_caller(call: Call, oid: int, body: str) -> str:
+    """Return the result of ``_with_sample``, without its secrets if the caller is an onlooker."""
+    return secrecy.shown(call, Vm.KIND.type, RESOURCE.conceal, _with_sample(call, oid, body))
 
 
 def _sampled(call: Call, oid: int, body: str) -> str:
@@ -85,13 +94,16 @@ def brief(call: Call, oid: int) -> str:
     if (stored := objects.read_body(call.reader, Vm.KIND, oid)) is None:
         raise not_found(Vm.KIND.word, oid)
     call.authorize(access.needs(Right.USE, stored[0], Vm.KIND, lock=False))
-    return _with_sample(call, oid, sealing.shown(call, Vm, stored[1]))
+    return _for_caller(call, oid, sealing.shown(call, Vm, stored[1]))
 
 
 def _with_history(call: Call, oid: int, body: str) -> str:
     """Return the XML of ``one.vm.info``: the body with rules, schedules, history and monitoring."""
     body = display.joined(call, oid, display.full(call, oid, body))
-    body = _RECORDS.insert(body, first=series.HISTORY.read(call.reader, oid))
+    records = series.HISTORY.read(call.reader, oid)
+    if records and (first := owners.first_record(call, oid)):
+        records = series.HISTORY.read(call.reader, oid, first=first)
+    body = _RECORDS.insert(body, first=records)
     return _sampled(call, oid, body)
 
 
@@ -141,7 +153,7 @@ def _search(
             # Searches what the caller would be shown, so that a match reveals no secret.
             oid = int(key or 0)
             body = sealing.shown(call, Vm, str(stored))
-            if query.matches(full := _with_sample(call, oid, body)):
+            if query.matches(full := _for_caller(call, oid, body)):
                 if matches in page:
                     chunk.append(full if extended else _short(call, oid, body))
                 if (matches := matches + 1) == page.stop:
@@ -164,8 +176,9 @@ def _set(call: Call, ids: str, extended: bool) -> Listing:
 def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
     """Return a listing of the ``chosen`` VMs: in full if ``extended``, or else as short forms."""
     if not extended and _has_short_forms(call):
-        return Listing(chosen._replace(source=display.SHORT_FORMS.name))
-    resource = replace(RESOURCE, show=_with_sample if extended else _short)
+        stored = Listing(chosen._replace(source=display.SHORT_FORMS.name))
+        return stored if call.caller.is_admin else replace(stored, show=partial(_short_forms, call))
+    resource = replace(RESOURCE, show=_for_caller if extended else _short, conceal=None)
     return verbs.listing(call, resource, chosen, has_parts=True)
 
 
@@ -176,12 +189,27 @@ def _has_short_forms(call: Call) -> bool:
     return not display.short_has_any(secrets)
 
 
-def _short(_call: Call, _oid: int, body: str) -> str:
-    """Render the short form from a VM's body."""
-    return display.short(Vm.parse(body))
+def _short(call: Call, _oid: int, body: str) -> str:
+    """Render the short form from a VM's body, without its secrets if the caller is an onlooker."""
+    short = display.short(vm := Vm.parse(body))
+    return concealing.of_vm(call, short) if secrecy.is_onlooker(call, vm, Vm.KIND.type) else short
+
+
+def _short_forms(call: Call, rows: list[Row]) -> str:
+    """Join stored short forms. Onlookers do not see their only secret, the console's password."""
+    forms = []
+    for oid, stored in rows:
+        form = str(stored)
+        if "PASSWD" in form and not secrecy.is_owner(call, _UID.number(form)):
+            # A short form has no permissions. The VM may be gone since the list began.
+            full = objects.read_body(call.reader, Vm.KIND, int(oid or 0))
+            if full is None or secrecy.is_onlooker_of(call, Vm.KIND.type, full[1]):
+                form = concealing.of_vm(call, form)
+        forms.append(form)
+    return "".join(forms)
 
 
 def _log(call: Call, oid: int) -> str:
-    """Handle ``one.vm.log``: return the VM's log as XML, if the caller may use the VM."""
+    """Handle ``one.vm.log``: return the log of the VM's present owner as XML, if the caller may."""
     call.load_authorized(Vm, oid, Right.USE, lock=False)
-    return f"<LOG>{series.LOG.read(call.reader, oid)}</LOG>"
+    return f"<LOG>{series.LOG.read(call.reader, oid, first=owners.first_line(call, oid))}</LOG>"

@@ -9,6 +9,7 @@ from oned.agent.protocol.guests import Checkpoint
 from oned.resources.vms.capacity.dedicated import booking
 from oned.resources.vms.lifecycle import Role, Run, work
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms.machine import consoles
 
 PORT_CHANGES_MAX = 3
 """How often loading is repeated with another console port, if a program occupies the last one."""
@@ -27,6 +28,7 @@ def from_checkpoint(run: Run, role: Role, former_directory: str, port: int) -> W
 
 def for_boot(run: Run) -> Work:
     """Build the work that starts a new domain, paused, at the target of a migration."""
+    consoles.protect(run.call, run.vm, run.placement(Role.TARGET).host_id)  # not only in the copy
     vm = run.vm_at(Role.TARGET)
     if booking.is_needed(vm):
         booking.show(vm, run.placement(Role.TARGET).booking)
