@@ -12,7 +12,7 @@ from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
 from oned.model.calls.failures import dated, internal_error, not_supported
 from oned.model.calls.reason_codes import ReasonCode
-from oned.model.common import checks
+from oned.model.common import checks, secrecy
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.elements import (
     ID,
@@ -44,7 +44,11 @@ Creating a VM parses all its images, which blocks other calls.
 """
 
 BACKUP_DISKS = "BACKUP_DISKS"
-_OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS", BACKUP_DISKS)
+BACKUP_MADE_BY = "BACKUP_MADE_BY"
+"""The ID of the job that has made a backup, or -1."""
+BACKUP_LABEL = "BACKUP_LABEL"
+"""The label of a chain's last increment."""
+_OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS", BACKUP_DISKS, BACKUP_MADE_BY, BACKUP_LABEL)
 """These say where a backup is and what it holds, so an update keeps them."""
 
 SOURCE_END = "substr({0}, instr({0}, ']]></SOURCE>'), -24)"
@@ -365,6 +369,9 @@ RESOURCE: Resource[Image] = Resource(
     after_update=_updated,
     handed_over=Image.hide_url_secrets,
     show=_shown,
+    conceal=secrecy.only_visible(
+        {"VMS": ObjectType.VM, "CLONES": ObjectType.IMAGE, "APP_CLONES": ObjectType.MARKETPLACEAPP}
+    ),
     quota=at_most(64 << 10),
     usage=Image.usage,
 )

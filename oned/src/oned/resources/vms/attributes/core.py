@@ -52,6 +52,7 @@ _GRAPHICS: Fields = {
     "KEYMAP": fields.GRAPHICS["KEYMAP"].lenient(),  # QEMU does not start with one that it lacks
     "PORT": Integer(5900, 65535),
     "PASSWD": TEXT,
+    "GENERATED_PASSWD": TEXT,
     "RANDOM_PASSWD": BOOLEAN.lenient("YES"),
 }
 _DISK: Fields = {
@@ -59,6 +60,7 @@ _DISK: Fields = {
     "DEV_PREFIX": _DEV_PREFIX,
     "TARGET": _TARGET,
     "READONLY": BOOLEAN.lenient("NO"),
+    "BACKUP": BOOLEAN.lenient("YES"),
     **fields.DISK,
     "VIRTIO_BLK_QUEUES": fields.QUEUES,
     "SERIAL": Pattern(r"[\w.+-]{1,36}", "up to 36 letters, digits and _.+-"),

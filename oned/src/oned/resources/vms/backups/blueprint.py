@@ -40,7 +40,7 @@ _OF_SERVER = re.compile(
 )
 _ITEMS_OF_SERVER = {
     "OS": re.compile("|".join((*hardware.INTERNAL_ITEMS, "AS_WRITTEN", r"\w+_DS_\w+"))),
-    "GRAPHICS": re.compile("PORT"),
+    "GRAPHICS": re.compile(f"PORT|{hardware.GENERATED_PASSWORD}"),
     "CONTEXT": re.compile(r"DISK_ID|VMID|ONEGATE_ENDPOINT|VROUTER_\w+|PCI\d+_\w+"),
     "VMGROUP": re.compile("VMGROUP_NAME"),
 }
@@ -312,8 +312,6 @@ def _backup_config(vm: Vm) -> dict[str, str]:
     config = {
         key: value for key, value in vm.backups.config.items() if key in backup_settings.FIELDS
     }
-    if vm.backups.disk_ids == backup_settings.NO_DISKS:
-        return checks.given(config)
     positions = _positions(vm, "DISK")
     chosen = (
         positions[str(disk_id)] for disk_id in vm.backups.disk_ids if str(disk_id) in positions
