@@ -7,10 +7,17 @@ import os
 import pytest
 
 from lab.zonelab.machines import Site
+from oned.base import constants
 from oned.storage import server_state
 
 JUMP_SECONDS = 0.05
 """The most that the clock advances before the sockets are polled again."""
+
+
+@pytest.fixture(autouse=True)
+def short_hold(monkeypatch):
+    """Let the servers in this process give a call up soon, if no leader answers it."""
+    monkeypatch.setattr(constants, "HOLD_SECONDS", 0.5)
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ The leaders here are sockets that misbehave on purpose and count what reaches th
 
 import asyncio
 import contextlib
+import re
 import xmlrpc.client
 
 import aiohttp
@@ -14,6 +15,8 @@ import pytest
 from oned.api import server as server_module
 from oned.api.forwarding import NOT_RUN_HEADER, Forwarder
 from oned.api.server import ApiServer
+from oned.api.steps import route
+from oned.base import constants
 from oned.base.errors import NotLeader, OutcomeUnknown
 from oned.model.calls.registry import Registry
 from oned.model.tables import attributes
@@ -149,16 +152,20 @@ def cut_short(data):
         pytest.param(cut_short(b"no HTTP at all\r\n\r\n"), id="talks nonsense"),
     ],
 )
-async def test_a_call_that_reached_the_leader_runs_once_and_its_outcome_is_unknown(
-    database, config, behave
+async def test_a_call_that_is_never_answered_is_repeated_with_its_key_and_stays_unknown(
+    database, config, behave, monkeypatch
 ):
-    async with Leader(behave) as leader, follower_of(leader, database, config) as one:
+    monkeypatch.setattr(constants, "HOLD_SECONDS", 60)
+    async with (
+        Leader(behave) as leader,
+        follower_of(leader, database, config, timeout_seconds=0.7) as one,
+    ):
         text = await refused(one, "group.allocate", "lab")
         assert text.startswith("[one.group.allocate] Outcome unknown: the ")
         assert "fail" not in text.lower()
         await asyncio.sleep(0.1)
-        assert len(leader.calls) == 1
-        assert leader.connections == 1
+        keys = [re.findall("idempotency-key: (.+)", head) for head in leader.headers]
+        assert [[keys[0][0]]] * (1 + route.REPEATS_MAX) == keys
 
 
 async def test_a_leader_that_says_that_it_did_not_run_a_call_is_believed(database, config):
@@ -169,9 +176,10 @@ async def test_a_leader_that_says_that_it_did_not_run_a_call_is_believed(databas
 
 
 async def test_an_idle_connection_that_closes_as_the_call_goes_out_is_not_tried_again(
-    database, config
+    database, config, monkeypatch
 ):
-    """HTTP clients like to repeat a request on a new connection then: it may have run."""
+    """HTTP clients like to repeat a request then. Without receipts, it could run twice."""
+    monkeypatch.setattr(route.Routing, "_keeps_receipts", lambda *_: False)
     seen = asyncio.Event()
 
     async def answer_once(writer):

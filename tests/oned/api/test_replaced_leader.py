@@ -12,8 +12,12 @@ from oned.api import attempts, forwarding
 from oned.api.forwarding import Forwarder
 from oned.api.leader import Leader
 from oned.api.services import Services
-from oned.model.calls.failures import Failure
+from oned.api.steps.request import Envelope, Request
+from oned.api.steps.route import Routing
+from oned.model.calls.failures import Failure, Leaderless
 from oned.raft.types import Configuration, ServerId
+from oned.resources.catalogue import all_methods
+from oned.transactions.fair_scheduling import Account, Work
 from tests.oned.api.conftest import member  # type: ignore[import-not-found]
 
 pytestmark = pytest.mark.integration
@@ -58,15 +62,22 @@ async def servers(site, database):
 
 @pytest.fixture
 async def call(servers, database, config, monkeypatch):
-    """Starts a call of one user to the current leader."""
+    """Starts a slow write of one user to the current leader. It has no key, as in an upgrade."""
     monkeypatch.setattr(forwarding, "CONNECTIONS_EACH", 2)
     forwarder = Forwarder()
-    leader = Leader(Services(database, config), forwarder)
+    services = Services(database, config)
+    routing = Routing(services, Leader(services, forwarder), forwarder)
+    monkeypatch.setattr(routing, "_keeps_receipts", lambda _request: False)
+    method = all_methods().get("one.image.allocate")
 
     async def forward(body):
-        async with asyncio.timeout(MAX_WAIT_SECONDS), forwarder.turn(2, database.term):
-            endpoint = await leader.endpoint(0)
-            return await leader.forward(endpoint, body, hops=0, writes=True, is_slow=True)
+        request = Request(method.name, method, "", (), Envelope(body, Work(Account())))
+        async with asyncio.timeout(MAX_WAIT_SECONDS):
+            while True:
+                try:
+                    return await routing.forward(request, 2)
+                except Leaderless as reason:
+                    await routing.hold(request, reason)
 
     yield lambda body: asyncio.create_task(forward(body))
     await forwarder.close()

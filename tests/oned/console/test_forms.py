@@ -42,12 +42,15 @@ async def test_a_submit_that_was_lost_is_carried_out_by_its_repeat(admin, vm, da
     assert (await one("vm.info", vm)).STATE == 2
 
 
-async def test_a_submit_without_a_receipt_is_never_repeated(admin, vm, database, monkeypatch):
+async def test_a_submit_without_a_receipt_is_never_repeated(
+    admin, vm, server, database, monkeypatch
+):
     await submit(admin, "vm-hold", vm)
-    monkeypatch.setattr(receipts, "KEPT", 1)
     dropped = {"key": new_key()}
     await submit(admin, "vm-release", vm, sent=dropped)
     await submit(admin, "vm-hold", vm)
+    monkeypatch.setattr(receipts, "KEPT_SECONDS", 0)
+    await server.changes.decide(receipts.trim, 0)
     applied = database.applied
     again = await submit(admin, "vm-release", vm, sent=dropped | {"attempt": "repeat"})
     assert (again["is_unknown"], again["can_retry"]) == (True, False)
@@ -59,18 +62,16 @@ async def test_receipts_from_the_future_refuse_no_submit(admin, vm, database):
     with database.connection:
         database.connection.execute("INSERT INTO user_receipts VALUES (0, ?, '{}')", (future,))
     assert (await submit(admin, "vm-hold", vm))["id"] == vm
-    assert receipts.RECEIPTS.get(database, 0).horizon < new_key()
+    assert len(receipts.RECEIPTS.find(database)) == 1
 
 
-async def test_receipts_are_each_users_own_and_go_with_the_user(admin, alice, vm, one, database):
+async def test_receipts_are_each_users_own(admin, alice, vm, one):
     sent = {"key": new_key()}
     await submit(admin, "vm-hold", vm, sent=sent)
     again = await submit(alice, "vm-release", vm, sent=sent | {"attempt": "repeat"})
     assert again["error"] == "You may not change VM 0."
     await one("vm.chmod", vm, 1, 1, 0, 0, 0, 0, 1, 1, 0)
     assert (await submit(alice, "vm-release", vm, sent=sent))["id"] == vm
-    await one("user.delete", 2)
-    assert [row.uid for row in receipts.RECEIPTS.find(database)] == [0]
 
 
 async def test_a_refusal_waits_for_the_fields_that_are_still_empty(admin, alice):

@@ -11,8 +11,7 @@ from typing import NoReturn
 from oned.api.forwarding import Forwarder
 from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
 from oned.api.services import Services
-from oned.base import background
-from oned.base.constants import HOLD_SECONDS
+from oned.base import background, constants
 from oned.model.calls.failures import NO_LEADER, Failure, transient
 from oned.raft.types import NO_SERVER, Member, Role
 
@@ -74,9 +73,9 @@ class Leader:
         """
         status = self._database.status()
         if self._database.leads() or self.followed():
-            return self._now() + HOLD_SECONDS
+            return self._now() + constants.HOLD_SECONDS
         if (outage := (status.term, status.applied_index)) != self._outage:
-            self._outage, self._outage_ends = outage, self._now() + HOLD_SECONDS
+            self._outage, self._outage_ends = outage, self._now() + constants.HOLD_SECONDS
         return self._outage_ends
 
     async def call[Request, Reply](

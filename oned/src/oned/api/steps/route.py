@@ -11,7 +11,7 @@ from oned.api.freshness import Tables
 from oned.api.leader import Leader
 from oned.api.services import Services
 from oned.api.steps.request import Request
-from oned.base.constants import HOLD_SECONDS
+from oned.base import constants
 from oned.base.errors import NotLeader, OutcomeUnknown
 from oned.fitness import problem_list
 from oned.fitness.impairments import DATABASE
@@ -181,7 +181,7 @@ class Routing:
         """Return the time until which a call is held that begins to wait now."""
         if hops := request.envelope.hops:
             return self._now() + SUCCESSOR_TIMEOUT_SECONDS if hops < HOPS_MAX else -math.inf
-        return self._now() + HOLD_SECONDS if request.lost else self._leader.hold_until()
+        return self._now() + constants.HOLD_SECONDS if request.lost else self._leader.hold_until()
 
     def _is_repeatable(self, request: Request) -> bool:
         """Return True if the call takes effect at most once, however often it is sent."""
