@@ -21,11 +21,13 @@ from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
 from oned.api.steps.request import Envelope
 from oned.base.background import Supervisor
 from oned.base.errors import PeerError
+from oned.model.calls import replies
 from oned.net.tcp import TcpState
 from oned.node import Node
 from oned.node.transport.codec import Remembered
 from oned.node.transport.links import Link
 from oned.node.transport.peers import CONNECT_SECONDS, PeerEvents, Peers
+from oned.resources.accounts import receipts
 from oned.transactions.fair_scheduling import Account, Work
 from proof.sim.loop import Loop
 from proof.sim.network import Socket
@@ -216,11 +218,15 @@ class Session:
             Work(Account()),
             hops=int(headers.get(HOPS_HEADER, "0")),
             linearizable=headers.get("X-One-Consistency") == "linearizable",
+            key=headers.get(receipts.HEADER),
         )
+        answered = CIMultiDict[str]()
 
         async def serve(far: Server, socket: Socket) -> None:
             await socket.receive()
-            await socket.send_bytes(MORE + await far.answer(envelope))
+            answer = await far.answer(envelope)
+            answered.extend(replies.headers_of(answer))
+            await socket.send_bytes(MORE + answer)
 
         # As ``attempts.Connector`` does for a forwarded call.
         attempt = attempts._current.get() or attempts.Attempt(bool)
@@ -239,7 +245,7 @@ class Session:
             await socket.close()
         if message.type is not aiohttp.WSMsgType.BINARY:
             raise aiohttp.ServerDisconnectedError
-        return Response(200, message.data[1:])
+        return Response(200, message.data[1:], answered)
 
     async def close(self) -> None:
         pass
