@@ -118,9 +118,8 @@ def test_progress_postpones_only_the_default_timeout(reboot, monkeypatch, option
     assert f"VM 7: {text}" in reboot(*["open"] * 4, "done", outputs=outputs, option=option).err
 
 
-@pytest.mark.parametrize(("status", "code"), [("done", 0), ("none", 255)])
-def test_a_call_whose_answer_is_lost_is_looked_up(reboot, front_end, refusal, status, code):
-    assert reboot(status, status, answer=refusal("Leader lost")).code == code
+def test_a_call_whose_outcome_stays_unknown_is_not_awaited(reboot, front_end, refusal):
+    assert reboot("done", answer=refusal("Leader lost")).code == 255
     assert [call[0] for call in front_end.calls].count("one.vm.action") == 1
 
 

@@ -28,6 +28,7 @@ from oned.api.services import Services
 from oned.api.simple_http import SimpleConnection
 from oned.api.transport_rules import TransportRules
 from oned.base.clock_and_rng import SYSTEM, Sources
+from oned.base.constants import PROBE_HEADER
 from oned.base.errors import StorageError
 from oned.config import Config
 from oned.model.calls.registry import Registry
@@ -277,7 +278,8 @@ class ApiServer:
             )
             refused.force_close()
             return refused
-        if request.path == PATH:
+        is_probe = request.method == "GET" and PROBE_HEADER in request.headers
+        if request.path == PATH and not is_probe:
             return await self._calls.handle(request)
         route = self._routes.get("/" + request.path[1:].partition("/")[0])
         if route is None:

@@ -55,3 +55,6 @@ GROUP_VIEWS = (
     ' GROUP_ADMIN_DEFAULT_VIEW="groupadmin"]'
 )
 """What clients put into a new group's template."""
+
+PROBE_HEADER = "X-One-Probe"
+"""With this header, a GET of the API's path asks who leads: see ``oned.server.leader_probe``."""

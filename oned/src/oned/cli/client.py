@@ -15,7 +15,7 @@ import socket
 import ssl
 import sys
 import xmlrpc.client
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
@@ -68,6 +68,8 @@ _TOO_OLD = (
     " release's command"
 )
 _NOT_IN_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
+
+type Parameters = tuple[str | int | bool, ...]
 
 
 class ClientError(OnedError):
@@ -153,6 +155,8 @@ class Client:
         origin: the client that this one was made from. Its server is asked if DNS fails.
         address: connect to this IP address instead of the endpoint's host.
         linearizable: a read fails unless a leader confirms that it is up to date.
+        failover: makes the attempts at a call (see ``cli.failover``). Without it, there is one.
+        on_connect: gets each socket before a request is sent on it, and may raise to prevent that.
     """
 
     endpoint: str
@@ -162,6 +166,8 @@ class Client:
     origin: Client | None = field(default=None, compare=False)
     address: str = ""
     linearizable: bool = False
+    failover: Callable[[Client, str, Parameters], Any] | None = field(default=None, compare=False)
+    on_connect: Callable[[socket.socket], None] | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
         return f"Client({self.endpoint!r})"
@@ -170,6 +176,7 @@ class Client:
         """Return a client for the same user at another endpoint of the zone.
 
         It has the same CAs, or if this client has none, those that are known for that endpoint.
+        It calls only that server, and repeats nothing.
         """
         origin = self.origin if endpoint == self.endpoint else self
         context = self.context or _known_tls(os.environ, endpoint)
@@ -183,7 +190,9 @@ class Client:
             ClientError: the URL is invalid, or the server refuses it but has no certificate.
         """
         try:
-            with replace(self, session="").answer("GET", AUTHORITIES_PATH, None, {}) as response:
+            with replace(self, session="", on_connect=None).answer(
+                "GET", AUTHORITIES_PATH, None, {}
+            ) as response:
                 is_refused = "X-One-Not-Run" in response.headers
         except NoAnswerError as error:
             raise UnreachableError(str(error)) from error
@@ -210,7 +219,13 @@ class Client:
             ApiError: the front-end refused.
             ClientError: the call could not be sent, or the answer was late or invalid.
         """
-        body, headers = self._post(_request(method, self.session, *parameters))
+        if self.failover:
+            return self.failover(self, method, parameters)
+        return self.call_once(method, parameters)
+
+    def call_once(self, method: str, parameters: Parameters, key: str = "") -> Any:
+        """Make one attempt at ``call``, with the idempotency ``key`` unless that is empty."""
+        body, headers = self._post(_request(method, self.session, *parameters), key)
         try:
             answer: Any = xmlrpc.client.loads(body)[0][0]
         except xmlrpc.client.Fault as fault:
@@ -295,13 +310,15 @@ class Client:
         sealed = headers.get("X-One-Sealed", "")
         return FetchedBackup(index, digest.hexdigest(), size, is_current, sealed)
 
-    def _post(self, request: bytes) -> tuple[bytes, http.client.HTTPMessage]:
+    def _post(self, request: bytes, key: str) -> tuple[bytes, http.client.HTTPMessage]:
         """POST an XML-RPC request, print any warnings, and return the response's body and headers.
 
         Raises:
             ClientError: there is no response, its status is not 200, or it is too large.
         """
         headers = {"Content-Type": "text/xml"}
+        if key:
+            headers["Idempotency-Key"] = key
         if self.linearizable:
             headers["X-One-Consistency"] = "linearizable"
         with self.answer("POST", None, request, headers) as response:
@@ -352,6 +369,8 @@ class Client:
                 raise ClientError(text, kind=kind) from error
             except OSError as error:
                 raise UnreachableError(f"Cannot reach {self.endpoint}: {_reason(error)}") from error
+            if self.on_connect:
+                self.on_connect(connection.sock)
             try:
                 connection.request(method, path or own_path, body, headers)
                 yield connection.getresponse()

@@ -41,8 +41,8 @@ class FormRequests:
     async def submit(self, viewer: Viewer, submit: submits.Submit, connection: Connection) -> Json:
         """Carry out a form, or wait for the result of the same submit if that is still running.
 
-        The idempotency key covers only a form's first call. Without waiting, each repeat of a long
-        Flush would send a call for each VM again. Only the wait ends if ``connection`` closes.
+        Without waiting, each repeat of a slow submit would check the form and send its calls again.
+        Only the wait ends if ``connection`` closes.
         """
         key = str(viewer.ticket), submit.key
         while running := self._submits.get(key):

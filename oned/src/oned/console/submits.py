@@ -10,6 +10,7 @@ if a new dry run gives another one. That check is not part of the call's transac
 that a disk, snapshot or other part is still the one that was shown is: see ``seen_parts``.
 """
 
+import hashlib
 from contextlib import suppress
 from importlib import import_module
 from pkgutil import iter_modules
@@ -141,10 +142,10 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
     result: Json = {}
 
     async def send(call: ApiCall) -> int:
-        """Send a follow-up call without an idempotency key, and return the answered ID."""
-        if call.method == "one.image.allocate":  # No receipt points to this import.
+        """Send a follow-up call with a key of its own, and return the answered ID."""
+        if call.method == "one.image.allocate":  # The page follows only the submit's key.
             result["at_best"] = "accepted"
-        return await viewer.write(call.method, *call.parameters)
+        return await viewer.write(call.method, *call.parameters, key=_key_for(call, submit))
 
     try:
         answer = await _send_once(form, submit)
@@ -174,6 +175,7 @@ async def _send_once(form: Form, submit: Submit) -> int:
             earlier attempt cannot be determined.
     """
     viewer = form.viewer
+    is_slave = viewer.services.membership.is_slave
     is_current = await catch_up(viewer.api)
     if submit.attempt != "first":
         if not is_current:
@@ -188,18 +190,28 @@ async def _send_once(form: Form, submit: Submit) -> int:
         if submit.attempt != "first" and (answer := _earlier_answer(viewer, submit)) is not None:
             return answer  # The first attempt was committed during the checks.
         form.note_refusal(failure)
-        if submit.attempt != "first" and not _has_receipts(viewer, at_master=True):
+        if submit.attempt != "first" and is_slave:
             raise _no_receipt() from None  # The first attempt may be the cause.
         raise
     at_master = viewer.api.registry.get(call.method).at_master
-    has_receipt = _has_receipts(viewer, at_master=at_master)
-    if submit.attempt != "first" and not has_receipt:
-        raise _no_receipt()
+    may_be_at_master = is_slave and at_master and submit.attempt != "first"
+    if may_be_at_master:  # Only the master has the receipt, and it shows that only to a repetition.
+        if submit.attempt == "inquiry" or not viewer.services.keeps_receipts(at_master=True):
+            raise _no_receipt()
     if submit.attempt == "inquiry":
         raise Refused("", "The zone had no leader for too long, and nothing was changed.")
-    if not has_receipt:
-        return await viewer.write(call.method, *call.parameters)
-    return await viewer.write(call.method, *call.parameters, key=submit.key, parts=parts)
+    try:
+        return await viewer.write(call.method, *call.parameters, key=submit.key, parts=parts)
+    except Failure as failure:
+        if may_be_at_master and failure.attribute == receipts.HEADER:
+            raise _no_receipt() from None  # The first attempt has changed what the form sends.
+        raise
+
+
+def _key_for(call: ApiCall, submit: Submit) -> str:
+    """Return a follow-up call's idempotency key, which is the same in each attempt at a submit."""
+    digest = hashlib.sha256(ascii((submit.key, call.method, call.parameters)).encode())
+    return receipts.dated(int(submit.key.partition("-")[0]), digest.hexdigest()[:16])
 
 
 def _earlier_answer(viewer: Viewer, submit: Submit) -> int | None:
@@ -236,14 +248,6 @@ def _no_receipt() -> Failure:
     """Build the failure that says that an earlier attempt's outcome cannot be determined."""
     text = "The answer was lost. Check whether it took effect before you try again."
     return Failure(Code.ACTION, text, kind=FailureKind.UNKNOWN)
-
-
-def _has_receipts(viewer: Viewer, *, at_master: bool) -> bool:
-    """Return True if a submit's call leaves a receipt, so that repeating it is safe.
-
-    It leaves none in a federation's slave zone, if ``at_master`` says that it runs in the master.
-    """
-    return not (at_master and viewer.services.membership.is_slave)
 
 
 async def _checked_call(form: Form, submit: Submit, *, is_current: bool) -> tuple[ApiCall, str]:

@@ -20,6 +20,10 @@ class Elections:
             self._seen.append((term, leader, now, is_own or bool(self._seen)))
             self.has_followed |= not is_own
 
+    def age(self, now: float) -> float:
+        """Return for how many seconds this server has known of the last leader; 0 without one."""
+        return now - self._seen[-1][2] if self._seen else 0.0
+
     def report(self, now: float) -> dict[str, object]:
         """Return the recorded elections, each with its term, leader and age.
 

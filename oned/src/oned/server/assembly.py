@@ -14,7 +14,7 @@ from typing import Any
 from prometheus_client import CollectorRegistry
 
 from oned import controller
-from oned.api import auditor
+from oned.api import auditor, simple_http
 from oned.api.channels.publisher import Publisher
 from oned.api.metrics import Metrics as ApiMetrics
 from oned.api.server import ApiServer
@@ -48,6 +48,7 @@ from oned.server import (
     credential_key,
     database,
     exporter,
+    leader_probe,
     original_probe,
     service_files,
     standby,
@@ -250,6 +251,8 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
             "archive": archiver.report(),
             "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
             "closed": api.changes.services.why_closed() if node.database == "ok" else "",
+            "keeps_receipts": node.database == "ok"
+            and leader_probe.keeps_receipts(api.changes.services),
             "federation": federation.report(),
             "standby": follower.report(),
         }
@@ -277,6 +280,8 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
     admin_reset.serve(api, environment)
     api.add_route(original_probe.PATH, partial(original_probe.answer, node, archive=config.archive))
     api.open_when_closed.add(original_probe.PATH)  # or a copy would take this zone for gone
+    api.add_route(simple_http.PATH, partial(leader_probe.answer, node, api.changes.services))
+    api.open_when_closed.add(simple_http.PATH)
     follow_activation()
     cloud = cloud_assembly.build(node, api, config, environment, metrics)
     follower = standby.Follower(node, api.changes, archiver)

@@ -191,6 +191,16 @@ class TransactionServices:
         """Whether the zone is not converted yet, and so refuses calls: see ``oned.conversion``."""
         return self.zone.value.is_closed
 
+    def keeps_receipts(self, *, at_master: bool) -> bool:
+        """Return True if every server that may run a write stores a receipt for its key.
+
+        ``at_master`` is the method's: a slave zone passes such a write to its master.
+        """
+        zone = self.zone.value
+        if at_master and zone.membership.is_slave and zone.membership.epoch:
+            return zone.membership.epoch.level >= membership.SAFE_DEFAULTS
+        return zone.level >= levels.Level.SAFE_DEFAULTS and not zone.is_read_only
+
     def why_closed(self) -> str:
         """Say how far the zone's conversion is, and what holds it up; "" if the zone is open."""
         if not self.is_closed:

@@ -8,6 +8,7 @@ from onezone_operator.reconcile.allowlist import plan_not_allowed
 from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.quorum import diagnose
 from onezone_operator.reconcile.servers.upgrade import FLOOR, zone_level
+from onezone_operator.zone.failover import Failover
 from onezone_operator.zone.interface import ApiAddress
 
 
@@ -38,4 +39,6 @@ def find_leader(
         return None
     host = naming.server_host(zone.name, zone.namespace, leader.name)
     trusted = credentials.authority if zone.api.is_https else None
-    return leader.name, ApiAddress(pod.address, host, trusted, leader.zone_id)
+    pods = {each.name: each.address for each in observed.pods if each.address is not None}
+    failover = Failover(leader, pods)
+    return leader.name, ApiAddress(pod.address, host, trusted, leader.zone_id, failover, pods)

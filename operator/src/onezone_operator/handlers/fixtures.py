@@ -47,6 +47,7 @@ from onezone_operator.reconcile.bootstrap.forced_bootstrap import keeps_volumes,
 from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.quorum import diagnose
 from onezone_operator.resources.metadata import digest
+from onezone_operator.zone.failover import Failover
 from onezone_operator.zone.interface import ApiAddress, ObjectApi
 from onezone_operator.zone.objects import ZoneObjects
 from onezone_operator.zone.vms import Searches
@@ -291,7 +292,10 @@ class FixtureReconciler:
             return obstacle
         host = naming.server_host(name, namespace, leader.name)
         trusted = credentials.authority if zone.api.is_https else None
-        address = ApiAddress(addresses[leader.name], host, trusted, leader.zone_id)
+        failover = Failover(leader, addresses)
+        address = ApiAddress(
+            addresses[leader.name], host, trusted, leader.zone_id, failover, addresses
+        )
         rebuild = json.loads(live_request(zone, observed) or "{}").get("id")
         memory = self.memories.get((namespace, name))  # A preview has none, and writes nothing.
         cloud = Cloud(

@@ -148,9 +148,11 @@ class KubeReader(KubeClient):
         return (await self.send_call(namespace, pod, body, scheme=scheme))[0]
 
     async def send_call(
-        self, namespace: str, pod: str, body: bytes, *, scheme: str = "http"
+        self, namespace: str, pod: str, body: bytes, *, scheme: str = "http", key: str = ""
     ) -> tuple[bytes, Mapping[str, str]]:
         """Send an XML-RPC call through the pod proxy, which does not verify certificates.
+
+        ``key``, unless empty, is its idempotency key.
 
         Returns:
             The reply's body and headers.
@@ -165,7 +167,7 @@ class KubeReader(KubeClient):
         request = await client.param_serialize(
             "POST",
             path,
-            header_params={"Content-Type": "text/xml"},
+            header_params={"Content-Type": "text/xml"} | ({"Idempotency-Key": key} if key else {}),
             body=body.decode(),
             auth_settings=["BearerToken"],
         )

@@ -245,6 +245,8 @@ class ServerReport:
     """None from a server that does not serve."""
     credentials: str = field(default="", kw_only=True)
     """"plain", "converting" or "protected"; empty if the server does not serve."""
+    keeps_receipts: bool = field(default=False, kw_only=True)
+    """Whether a write with an idempotency key takes effect only once, however often it is sent."""
     public_certificate: PublicCertificate | None = field(default=None, kw_only=True)
     closed: str = field(default="", kw_only=True)
     """Why the zone serves no calls while its stored data is converted; empty if it is open."""

@@ -8,11 +8,19 @@ from dataclasses import replace
 from typing import Any
 
 from onezone_operator import naming
-from onezone_operator.errors import Forbidden, Invalid, NotFound, ZoneUnreachable
+from onezone_operator.errors import (
+    Forbidden,
+    Invalid,
+    NotFound,
+    Unavailable,
+    ZoneOutcomeUnknown,
+    ZoneUnreachable,
+)
 from onezone_operator.kube import KubeReader
 from onezone_operator.kube.apply import secret_data
 from onezone_operator.models.observed import Fitness, ServerReport
 from onezone_operator.models.zone_objects import Parameter
+from onezone_operator.plugin.gather import read_report
 from onezone_operator.plugin.view import Facts
 from onezone_operator.reconcile import diagnose
 from onezone_operator.reconcile.identity import zone_uuid
@@ -24,6 +32,7 @@ from onezone_operator.reconcile.servers.fitness import (
 )
 from onezone_operator.reconcile.steps import BEST_SERVER
 from onezone_operator.zone.codec import decode_answer, encode_call
+from onezone_operator.zone.failover import Failover
 
 
 async def hand_over(
@@ -97,14 +106,41 @@ def _diagnose(facts: Facts) -> Diagnosis:
 async def _call(
     kube: KubeReader, facts: Facts, leader: ServerReport, method: str, *parameters: Parameter
 ) -> Any:
-    """Call the XML-RPC ``method`` on ``leader`` as oneadmin, and return its result.
+    """Call ``method`` on ``leader`` or its successor as oneadmin, and return its result.
 
     The session and the zone's ID are passed before ``parameters``.
     """
     zone = facts.zone
     body = encode_call(method, await _session(kube, facts), leader.zone_id, *parameters)
-    reply = await kube.send_call(zone.namespace, leader.name, body, scheme=zone.api.scheme)
-    return decode_answer(*reply)
+    failover = Failover(leader, facts.observed.reports)
+    return await call_through_proxy(
+        kube, zone.namespace, zone.api.scheme, failover, method=method, body=body
+    )
+
+
+async def call_through_proxy(
+    kube: KubeReader, namespace: str, scheme: str, failover: Failover, *, method: str, body: bytes
+) -> Any:
+    """Send an encoded call to the leader, or to its successor, and return the result.
+
+    Raises:
+        ZoneError: the call failed, or got no answer.
+        Forbidden: the user may not use the proxy.
+    """
+
+    async def send(pod: str, key: str) -> Any:
+        try:
+            return decode_answer(
+                *await kube.send_call(namespace, pod, body, scheme=scheme, key=key)
+            )
+        except Unavailable as error:
+            raise ZoneOutcomeUnknown(str(error)) from error
+
+    async def read(pod: str) -> ServerReport | None:
+        report = await read_report(kube, namespace, pod)
+        return report if isinstance(report, ServerReport) else None
+
+    return await failover.call(method, send, read)
 
 
 async def _session(kube: KubeReader, facts: Facts) -> str:

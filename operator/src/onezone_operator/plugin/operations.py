@@ -16,7 +16,6 @@ from onezone_operator import naming
 from onezone_operator.errors import (
     NotFound,
     OperatorError,
-    Unavailable,
     ZoneBusy,
     ZoneOutcomeUnknown,
 )
@@ -395,7 +394,7 @@ def _failed_directly(zone: str, error: OperatorError) -> int:
     advice = f"kubectl onezone status {zone}"
     if isinstance(error, ZoneBusy):
         advice += "\nNothing was changed. The same command may work in a moment."
-    elif isinstance(error, ZoneOutcomeUnknown | Unavailable):
+    elif isinstance(error, ZoneOutcomeUnknown):
         advice += "\nThe call may have taken effect. Check that before you repeat it."
     click.echo(f"error: {error}\ntry:   {advice}", err=True)
     return EXIT_FAILED

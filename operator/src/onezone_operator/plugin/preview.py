@@ -24,9 +24,10 @@ from onezone_operator.models.fixture import AnyFixture
 from onezone_operator.models.fixture_kinds import FIXTURES
 from onezone_operator.models.observed import Manifest, ServerReport
 from onezone_operator.models.zone_objects import Parameter
+from onezone_operator.plugin.direct import call_through_proxy
 from onezone_operator.plugin.fixtures import Preview, build_preview
 from onezone_operator.plugin.gather import read_report
-from onezone_operator.zone.codec import decode_answer, encode_call
+from onezone_operator.zone.codec import encode_call
 from onezone_operator.zone.interface import ApiAddress
 
 
@@ -46,14 +47,15 @@ class _ProxiedApi:
 
     async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:
         """Send an XML-RPC call through the pod proxy. Return its result, or raise ``ZoneError``."""
-        pod = address.host.partition(".")[0]
+        assert address.failover is not None
         body = encode_call(method, *parameters)
         scheme = "http" if address.authority is None else "https"
         try:
-            reply = await self.kube.send_call(self.namespace, pod, body, scheme=scheme)
+            return await call_through_proxy(
+                self.kube, self.namespace, scheme, address.failover, method=method, body=body
+            )
         except KubeError as error:
             raise ZoneUnreachable(str(error)) from error
-        return decode_answer(*reply)
 
 
 async def preview(kube: KubeReader, checked: Sequence[Manifest]) -> list[Preview]:

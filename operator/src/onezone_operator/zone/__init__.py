@@ -5,6 +5,7 @@ with ``interface``, which lists the calls.
 
 - ``client``: implements them over HTTP.
 - ``codec``, ``failures``: encode calls, and parse responses and errors.
+- ``failover``: repeats a call at the next leader.
 - ``objects``, ``vms``: access the hosts, VMs and other objects that Kubernetes resources declare.
 """
 

@@ -8,6 +8,7 @@ import asyncio
 import json
 import ssl
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any, Self
 
@@ -208,10 +209,35 @@ class ZoneClient:
     async def _call(
         self, address: ApiAddress, method: str, *parameters: Parameter, most: int = _ANSWER_MAX
     ) -> Any:
-        """Make an XML-RPC call, and return its value.
+        """Make an XML-RPC call, and return its value. ``address.failover`` may repeat it.
+
+        ``most`` is the largest accepted response, in bytes.
+        """
+        if address.failover is None:
+            return await self._call_once(address, method, parameters, most=most)
+
+        async def send(name: str, key: str) -> Any:
+            host = f"{name}.{address.host.partition('.')[2]}"
+            server = replace(address, address=address.pods[name], host=host)
+            return await self._call_once(server, method, parameters, most=most, key=key)
+
+        async def read(name: str) -> ServerReport | None:
+            return (await self.read_reports({name: address.pods[name]})).get(name)
+
+        return await address.failover.call(method, send, read)
+
+    async def _call_once(
+        self,
+        address: ApiAddress,
+        method: str,
+        parameters: Sequence[Parameter],
+        *,
+        most: int,
+        key: str = "",
+    ) -> Any:
+        """Make one attempt at a call, with the idempotency ``key`` unless that is empty.
 
         The callback ``may_write`` runs first, and raises if this process must not make changes.
-        ``most`` is the largest accepted response, in bytes.
         """
         self._may_write()
         scheme = "http" if address.authority is None else "https"
@@ -222,6 +248,7 @@ class ZoneClient:
             deadline=_SLOW.get(method, self._call_timeout),
             most=most,
             data=encode_call(method, *parameters),
+            headers={"Content-Type": "text/xml"} | ({"Idempotency-Key": key} if key else {}),
             tls={} if address.authority is None else _tls(address.host, address.authority),
         )
         return decode_answer(body, headers)
@@ -234,6 +261,7 @@ class ZoneClient:
         deadline: aiohttp.ClientTimeout,
         most: int = _ANSWER_MAX,
         data: bytes | None = None,
+        headers: Mapping[str, str] | None = None,
         tls: Mapping[str, Any] | None = None,
     ) -> tuple[bytes, Mapping[str, str]]:
         """Send an HTTP request, and return the response's body and headers.
@@ -244,7 +272,6 @@ class ZoneClient:
         """
         if self._session is None:
             raise RuntimeError("ZoneClient is used outside of its context")
-        headers = {"Content-Type": "text/xml"} if data is not None else {}
         try:
             async with self._session.request(
                 verb,

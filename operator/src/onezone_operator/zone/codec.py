@@ -160,6 +160,7 @@ def parse_report(data: Any) -> ServerReport:
             backup=_parse_backup(data["backup"]) if data.get("backup") else None,
             credentials=_text(data.get("credentials") or ""),
             public_certificate=_parse_public(data.get("public_certificate")),
+            keeps_receipts=_typed(data.get("keeps_receipts", False), bool),
             closed=_text(data.get("closed") or ""),
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:

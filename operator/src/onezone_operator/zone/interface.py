@@ -4,12 +4,13 @@
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from onezone_operator.models.companions import ZoneAnswer
 from onezone_operator.models.observed import BackupReport, ServerReport
 from onezone_operator.models.zone_objects import Parameter
+from onezone_operator.zone.failover import Failover
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,12 +22,16 @@ class ApiAddress:
         host: the DNS name in its certificate.
         authority: PEM of the trusted CAs, or None for HTTP. An empty bundle trusts nothing.
         zone_id: the ID that its zone has in calls.
+        failover: with it, calls go on to the server's successors as the leader.
+        pods: the IP addresses of the zone's servers, by name, for ``failover``.
     """
 
     address: str
     host: str
     authority: str | None = None
     zone_id: int = 0
+    failover: Failover | None = field(default=None, compare=False)
+    pods: Mapping[str, str] = field(default_factory=dict, compare=False)
 
 
 class ZoneApi(Protocol):

@@ -21,7 +21,6 @@ from oned.model.calls import failures
 from oned.model.calls.failures import Failure, FailureKind, Leaderless, internal_error, transient
 from oned.model.calls.registry import Where
 from oned.model.calls.replies import FailedReply
-from oned.model.federation import membership
 from oned.raft.types import RaftStatus, Role
 from oned.resources.accounts import receipts
 from oned.transactions.effects import PassToNewLeader
@@ -189,10 +188,7 @@ class Routing:
 
     def _keeps_receipts(self, request: Request) -> bool:
         """Return True if every server that may run the write stores a receipt for its key."""
-        zone = self._services.zone.value
-        if request.method.at_master and zone.membership.is_slave and zone.membership.epoch:
-            return zone.membership.epoch.level >= membership.SAFE_DEFAULTS
-        return zone.level >= receipts.RECEIPTS.level and not zone.is_read_only
+        return self._services.keeps_receipts(at_master=request.method.at_master)
 
 
 def _as_failure(reason: Interruption) -> Failure:

@@ -20,9 +20,6 @@ ON_JOB = {f"one.backupjob.{verb}" for verb in ("backup", "retry", "cancel")}
 CREATING = {"one.vm.allocate", "one.vm.clone", "one.template.instantiate"}
 """The methods that return the ID of a new VM."""
 
-RETURNING_ID = {*CREATING, "one.vm.disksaveas", "one.vm.savetemplate"}
-"""The methods whose commands print the ID of a new object."""
-
 FILLING_ROUTER = "one.vrouter.instantiate"
 """The method that creates a router's VMs, but does not return their IDs."""
 

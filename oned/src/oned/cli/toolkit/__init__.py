@@ -8,7 +8,7 @@ inputs      turns command-line input into the parameters of a call
 resource    names a resource's methods, and reads or edits templates
 connection  the options that choose the server and the user
 session     calls the API, and resolves names to IDs
-outages     retries calls during a failover
+outages     retries steps while a zone is down
 retry       retries them on the zone's other servers too
 waiting     waits for operations on VMs, with ``wait_options``, ``job_runs`` and ``status_line``
 zones       connects to another zone of the federation

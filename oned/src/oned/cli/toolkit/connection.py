@@ -11,6 +11,7 @@ from oned.cli.credentials import DEFAULT_ENDPOINT, find_endpoint, find_session, 
 from oned.cli.terminal import ask_password
 from oned.cli.toolkit.zone_argument import ZoneArgument
 lazy from oned.cli.client import Client, client_from_environment
+lazy from oned.cli.failover import with_failover
 lazy from oned.cli.toolkit import own_zone, zones
 lazy from oned.cli.toolkit.session import Session
 
@@ -21,7 +22,7 @@ def usual_client(endpoint: str | None, session: str) -> Client:
     If nothing names one, that is this machine's server.
     """
     url = find_endpoint(os.environ, endpoint=endpoint)
-    client = client_from_environment(os.environ, url, session)
+    client = with_failover(client_from_environment(os.environ, url, session))
     if url is DEFAULT_ENDPOINT and has_local_tls(os.environ):
         return own_zone.with_tls(client)
     return client

@@ -1,4 +1,4 @@
-"""Lets commands that poll the API wait out a failover."""
+"""Lets commands that poll the API wait out an outage that is longer than a failover."""
 
 from collections.abc import Callable
 

@@ -17,8 +17,9 @@ from oned.agent.trust import client_context
 from oned.base.constants import RPC_PORT
 from oned.base.errors import OnedError
 from oned.cli import authorities
-from oned.cli.client import Client, ClientError
+from oned.cli.client import Client, ClientError, client_from_environment
 from oned.cli.credentials import DEFAULT_ENDPOINT, pod_endpoint
+from oned.cli.failover import with_failover
 from oned.cli.settings import default_path, server_variables, settings
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.session import Session
@@ -92,6 +93,20 @@ def with_tls(usual: Client) -> Client:
         return usual  # The server's answer says what is wrong.
 
 
+def this_server(session: str) -> Client:
+    """Return a client for the server on this machine, whatever other commands call.
+
+    If its oned.conf cannot be read, the default port is assumed.
+    """
+    in_pod = pod_endpoint(os.environ)
+    usual = client_from_environment(os.environ, in_pod or DEFAULT_ENDPOINT, session)
+    if not in_pod:
+        with suppress(OnedError, OSError):
+            path = default_path().absolute()
+            return _local(usual, load_config(path, server_variables(path)))
+    return usual
+
+
 def session_for(usual: Session, config_path: Path) -> Session:
     """Return a session with the zone of the server that ``config_path`` describes.
 
@@ -131,7 +146,7 @@ def _local(usual: Client, config: Config) -> Client:
     if is_tls and not config.api_tls.authority and usual.context and not is_saved:
         usual.context.check_hostname = False  # as in ``local_client``, but with the user's CAs
         local = replace(local, context=usual.context)
-    return replace(local, timeout_seconds=usual.timeout_seconds)
+    return with_failover(replace(local, timeout_seconds=usual.timeout_seconds))
 
 
 def _host(address: str) -> str:

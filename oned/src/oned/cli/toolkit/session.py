@@ -3,6 +3,7 @@
 import functools
 import re
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from typing import Any
 
 import click
@@ -10,6 +11,7 @@ from lxml import etree
 
 from oned.cli.client import ApiError, Client, ClientError, NoAnswerError, UnreachableError
 from oned.cli.command import EXIT_ERROR, print_next_step
+from oned.cli.failover import is_read
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import ZONE, CommandError, Resource
 
@@ -55,6 +57,7 @@ class Session:
     def within(self, seconds: float) -> Session:
         """Return a session with the same server and user, and a timeout of ``seconds``."""
         client = self.client.at(self.client.endpoint, timeout_seconds=seconds)
+        client = replace(client, failover=self.client.failover)
         return Session(lambda: client, verbose=self.verbose)
 
     def call(self, method: str, *parameters: str | int | bool) -> Any:
@@ -66,6 +69,8 @@ class Session:
                 f"{error}. Start oned there, or name another server with --endpoint or ONE_XMLRPC"
             ) from None
         except NoAnswerError as error:
+            if is_read(method):
+                raise
             raise NoAnswerError(
                 f"{error}. Outcome unknown: check whether a change took effect before you retry"
             ) from None

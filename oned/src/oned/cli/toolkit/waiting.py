@@ -24,7 +24,6 @@ from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.retry import Servers
 from oned.cli.toolkit.session import Session
 from oned.cli.toolkit.status_line import StatusLine
-from oned.model.calls.failures import FailureKind
 from oned.model.work_phrases import readable
 
 _FIRST_PAUSE_SECONDS = 0.1
@@ -130,14 +129,7 @@ class _WaitingSession(Session):
             vms = self._router_vms(int(oid))
         former = self._router_vms(int(oid)) if method == vm_methods.FILLING_ROUTER else None
         requests = [_Request(vm, method, self._position(vm)) for vm in vms]
-        try:
-            answer = self._plain.call(method, *parameters)
-        except ClientError as error:
-            # A failover may lose only the answer. That is harmless unless it held a new ID.
-            is_lost = error.kind is FailureKind.UNKNOWN and method not in vm_methods.RETURNING_ID
-            if not (is_lost and any(map(self._has_started, requests))):
-                raise
-            answer = oid
+        answer = self._plain.call(method, *parameters)
         self._requests += requests
         created = [answer] if method in vm_methods.CREATING else []
         if former is not None:
@@ -243,10 +235,6 @@ class _WaitingSession(Session):
     def _outcome(self, request: _Request) -> _Element:
         """Fetch the answer of ``one.vm.outcome`` for a request."""
         return self._read("one.vm.outcome", request.oid, request.method, request.position)
-
-    def _has_started(self, request: _Request) -> bool:
-        """Ask the zone whether the request has started an operation."""
-        return self._outcome(request).findtext("STATUS") != "none"
 
     def _router_vms(self, router: int) -> list[int]:
         """Fetch the IDs of a virtual router's VMs."""

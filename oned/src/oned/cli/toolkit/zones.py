@@ -20,6 +20,7 @@ from oned.cli.client import (
     UntrustedError,
     client_from_environment,
 )
+from oned.cli.failover import with_failover
 from oned.cli.toolkit.resource import ZONE, CommandError, Resource
 from oned.cli.toolkit.session import Session
 from oned.model.calls.failures import FailureKind
@@ -94,7 +95,8 @@ def client_at(client: Client, endpoint: str) -> Client:
     """
     if endpoint == client.endpoint:
         return client
-    return replace(client_from_environment(os.environ, endpoint, client.session), origin=client)
+    other = client_from_environment(os.environ, endpoint, client.session)
+    return with_failover(replace(other, origin=client))
 
 
 def distrust(client: Client) -> UntrustedError | None:
@@ -136,6 +138,7 @@ def enter(session: Session, zone: Listed) -> Session:
             standalone zone with the ID 0 is not detected.
     """
     client = client_from_environment(os.environ, zone.endpoint, session.client.session)
+    client = with_failover(client)
     if borrows_authorities(session, zone):
         client = replace(client, context=session.client.context)
     there = Session(lambda: client, verbose=session.verbose)

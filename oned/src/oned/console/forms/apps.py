@@ -11,9 +11,8 @@ from oned.console.forms.base import ApiCall, Form, Send
 from oned.console.forms.common import name_field
 from oned.console.forms.fields import Field, Refused
 from oned.console.forms.images import datastore_field
-from oned.console.viewer import catch_up
 from oned.model.calls import access
-from oned.model.calls.failures import Failure, action_error, from_template
+from oned.model.calls.failures import action_error, from_template
 from oned.model.common.lists import ALL, FROM_START, TO_END
 from oned.model.pools import objects
 from oned.model.pools.objects import Kind
@@ -164,30 +163,13 @@ class Import(Form):
         ``answer`` is the ID of the object that the first call created. Sets ``self.page``, which
         the browser opens next, to the new template, or else to the image.
         """
-
-        async def ensure(kind: Kind, name: str, call: ApiCall) -> int:
-            """Create an object and return its ID. On failure, reuse the user's object of that name.
-
-            The name was free before, so such an object is from an earlier attempt. Without one, the
-            failure is raised.
-            """
-            try:
-                return await send(call)
-            except Failure:
-                await catch_up(self.viewer.api)
-                if (oid := self._own(kind, name)) is None:
-                    raise
-                return oid
-
         ids: dict[str, int] = {}
         for app_name, image in self._images().items():
-            name = image.get("NAME")
-            call = self._allocation(image)
-            ids[app_name] = await ensure(Image.KIND, name, call) if ids else answer
+            ids[app_name] = await send(self._allocation(image)) if ids else answer
         self.page = f"images/{answer}"
         if self._content.template is None:
             return []
         call, notes = self._template_call(ids)
-        oid = await ensure(VmTemplate.KIND, self.values["NAME"], call) if ids else answer
+        oid = await send(call) if ids else answer
         self.page = f"templates/{oid}"
         return notes

@@ -119,7 +119,8 @@ class Form:
     async def follow_up(self, answer: int, send: Send) -> list[str]:  # noqa: ARG002
         """Hook for further calls with ``send``, after the main call has returned the ID ``answer``.
 
-        Returns notes for the user, by default none. A failover may repeat these calls.
+        Returns notes for the user, by default none. A failover may repeat this, but equal calls
+        take effect only once.
         """
         return []
 

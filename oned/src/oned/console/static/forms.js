@@ -19,6 +19,7 @@ const RECHECK_MAX_MS = 15000;
 const RECHECK_GROWTH = 1.2;
 const RESEND_PAUSE_MS = 400;
 const ANSWER_MS = 15000;
+const POLL_MS = 100;
 /** After this long nothing is sent again: nobody expects a VM to stop minutes after the click. */
 const RESEND_MS = 30000;
 const INQUIRY_MS = 600000;
@@ -39,6 +40,18 @@ export async function describe(target, isWanted = () => true) {
   return answer.ok ? answer : { title: "Not available", fields: [], notes: [], quotas: [], isMissing: true, refusal: { text: answer.error } };
 }
 
+/** Post a submit. It is given up at the timeout, or once the page's heartbeats have stopped and resumed, as they do at a new leader. */
+async function sendOnce(body, timeoutMs) {
+  const [controller, sent] = [new AbortController(), Date.now()];
+  const poll = setInterval(() => {
+    const hasReconnected = live.state === "open" && !live.isOpenSince(sent);
+    if (hasReconnected || Date.now() - sent > timeoutMs) controller.abort();
+  }, POLL_MS);
+  const answer = await request("POST", "submit", body, undefined, controller.signal);
+  clearInterval(poll);
+  return answer;
+}
+
 /**
  * Carry out a form, also across a failover. Resolves to { ok, id, notes, key } or { error, field, is_unknown }.
  * `waiting(text)` is told why it takes longer.
@@ -50,7 +63,7 @@ export async function submit(target, waiting = () => {}) {
   for (;;) {
     const elapsed = Date.now() - started;
     const attempt = !mayBeDone ? "first" : elapsed < RESEND_MS ? "repeat" : "inquiry";
-    const answer = await request("POST", "submit", { ...filled(target), key, level: live.level, attempt }, target.answerMs ?? ANSWER_MS);
+    const answer = await sendOnce({ ...filled(target), key, level: live.level, attempt }, target.answerMs ?? ANSWER_MS);
     if (answer.ok && !answer.error) return { ...answer, key };
     const canRetry = answer.can_retry || isUnreachable(answer);
     if (!canRetry) return { ...answer, ok: false, is_unknown: answer.is_unknown || (mayBeDone && !answer.ok) };

@@ -10,14 +10,11 @@ from oned.cli.command import EXIT_ERROR, ResourceCommand, argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource
-lazy from oned.cli.client import ClientError
-lazy from oned.cli.toolkit.outages import is_outage
+lazy from oned.cli.toolkit.outages import through_outages
 lazy from oned.cli.toolkit.session import Session
 
 _VM = Resource("vm")
 _POLL_SECONDS = 0.5
-_FAILED_POLLS_MAX = 60
-"""How many polls in a row may fail: enough to outlast a failover."""
 
 _vms = argument("vmids", metavar="range|vmid_list")
 _wait = click.option("--wait", is_flag=True, help="Print the output, and exit with its status")
@@ -72,20 +69,14 @@ def _start(session: Session, vmids: str, method: str, *parameters: str, wait: bo
 
 def _result(session: Session, vm: int) -> dict[str, str]:
     """Poll the VM until its guest command has ended, and return the QEMU_GA_EXEC attributes."""
-    failures = 0
     while True:
-        try:
-            items = session.document("one.vm.info", vm).iterfind("TEMPLATE/QEMU_GA_EXEC/*")
-        except ClientError as error:
-            if not is_outage(error) or (failures := failures + 1) > _FAILED_POLLS_MAX:
-                raise
-        else:
-            result = {str(item.tag): item.text or "" for item in items}
-            failures = 0
-            if not result:
-                raise CommandError(f"VM {vm} has a new owner, so the command's result is lost.")
-            if result.get("STATUS", "EXECUTING") != "EXECUTING":
-                return result
+        document = through_outages(lambda: session.document("one.vm.info", vm))
+        items = document.iterfind("TEMPLATE/QEMU_GA_EXEC/*")
+        result = {str(item.tag): item.text or "" for item in items}
+        if not result:
+            raise CommandError(f"VM {vm} has a new owner, so the command's result is lost.")
+        if result.get("STATUS", "EXECUTING") != "EXECUTING":
+            return result
         time.sleep(_POLL_SECONDS)
 
 

@@ -24,6 +24,7 @@ from oned.cli.programs.onezone.clock import clock_accept
 from oned.cli.programs.onezone.connecting import connect
 from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.keys import adopt_key
+from oned.cli.programs.onezone.leading import is_leader
 from oned.cli.programs.onezone.manual import manual
 from oned.cli.programs.onezone.reclaim import reclaim
 from oned.cli.programs.onezone.serversync import serversync
@@ -411,6 +412,7 @@ onezone.add_command(certificate)
 onezone.add_command(check)
 onezone.add_command(connect)
 onezone.add_command(federation)
+onezone.add_command(is_leader)
 onezone.add_command(manual)
 onezone.add_command(clock_accept)
 onezone.add_command(reclaim)

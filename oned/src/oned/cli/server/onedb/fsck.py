@@ -190,8 +190,9 @@ def _leader(client: Client) -> Client:
         state = Session(lambda: server).document("one.zone.raftstatus").findtext("STATE")
         return int(state or -1) in (Role.LEADER, Role.SOLO)
 
-    if leads(client):
-        return client
+    pinned = client.at(client.endpoint, timeout_seconds=client.timeout_seconds)
+    if leads(pinned):
+        return pinned
     session = Session(lambda: client)
     zone = session.document("one.zone.info", session.zone_id())
     for url in (endpoint.text or "" for endpoint in zone.iterfind("SERVER_POOL/SERVER/ENDPOINT")):
