@@ -189,7 +189,7 @@ networkPolicy:
   # networkPolicy.metricsFrom: peers of a NetworkPolicy that may read metrics; everyone when empty.
   metricsFrom: []
 
-# connectionCleaner: closes connections to servers whose pod or node is gone, so that clients without a timeout do not hang.
+# connectionCleaner: closes connections to servers whose pod or node is gone or frozen, so that clients without a timeout do not hang.
 # A DaemonSet with the node's network and the capability NET_ADMIN.
 connectionCleaner:
   # connectionCleaner.enabled: run it on every node.

@@ -71,7 +71,7 @@ for thread in threads: thread.join(max(0, deadline - time.monotonic()))
 
 @pytest.fixture(scope="module")
 def cleaner(metallb: None) -> Iterator[None]:
-    """The connection cleaner on every node, as docs/how-to/clients.md has it installed."""
+    """The connection cleaner on every node, as docs/how-to/install.md has it installed."""
     upgrade = ("helm", "upgrade", clusters.RELEASE, clusters.CHART, "-n", clusters.NAMESPACE)
     upgrade += ("--reuse-values", "--skip-crds", "--wait", "--set")
     kube.run(*upgrade, "connectionCleaner.enabled=true", seconds=timeouts.OPERATOR_READY)

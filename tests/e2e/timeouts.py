@@ -56,7 +56,7 @@ notices only when it gives up."""
 
 SILENCED = 5
 """A call without a timeout that meets the dead leader's address is answered by the next one, as
-promised in docs/how-to/clients.md."""
+promised in docs/explanation/routing.md."""
 
 KNOCK = 1
 """Until a client's system sends the first packet of a connection again, or asks once more who has

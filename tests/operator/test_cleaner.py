@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 
 from onezone_operator.cleaner.decisions import (
     FORGET_SECONDS,
+    FROZEN_ROUNDS,
     SILENT_PROBES,
     UNANSWERED_SECONDS,
     Address,
@@ -74,6 +75,28 @@ def test_server_that_comes_back_in_time_keeps_its_connections():
 def test_server_that_cannot_be_probed_keeps_its_connections():
     """A NetworkPolicy may let clients in and not this node."""
     assert not gone_at(knowing(calling), [False] * 60)
+
+
+@pytest.mark.parametrize(
+    ("closed", "expected"),
+    [
+        ([True] + [False] * 60, [FROZEN_ROUNDS]),
+        (([True] + [False] * (FROZEN_ROUNDS - 1)) * 3, []),
+        ([False] * 60, []),
+    ],
+    ids=["frozen", "slow", "another program"],
+)
+def test_server_that_stops_closing_probes_is_frozen_once(closed: list[bool], expected: list[int]):
+    cleaner = knowing(calling)
+    assert [at for at, each in enumerate(closed) if cleaner.frozen({SERVER: each})] == expected
+
+
+def test_closed_probes_do_not_keep_a_server_on_the_list():
+    cleaner = knowing(calling)
+    cleaner.probed({SERVER: True})
+    cleaner.own_addresses.add(CLIENT.ip)
+    cleaner.learn([probe._replace(state=State.CLOSED)], FORGET_SECONDS)
+    assert not cleaner.servers
 
 
 def test_probes_of_a_dead_server_are_no_reason_for_more():

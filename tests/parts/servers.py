@@ -79,11 +79,12 @@ SERVERS = (
     Part(
         "shared-faults",
         "real servers whose disks, clocks, resolvers or addresses fail together; the floating"
-        " IP; standing problems",
+        " IP, and the connections to its former holder; standing problems",
         (
             *files("tests/oned/processes", "shared_addresses shared_backup_problem shared_causes"),
             *files("tests/oned/processes", "shared_clocks shared_disks shared_dns full_disks"),
             *files("tests/oned/processes", "admin_reset shared_floating_ip shared_problems"),
+            "tests/oned/processes/test_hanging_connections.py",
         ),
         needs=("network tools", "MariaDB"),
         inputs=(*ZONE, "resources", "packaging"),

@@ -8,6 +8,7 @@ import itertools
 import os
 import secrets
 import shutil
+import signal
 import subprocess
 import sys
 import threading
@@ -17,6 +18,7 @@ from collections.abc import Iterator
 import pytest
 
 from onezone_operator.cleaner.arrivals import EVENTS_MAX, TRUSTED_SECONDS
+from onezone_operator.cleaner.decisions import FROZEN_ROUNDS
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(60)]
 
@@ -258,6 +260,17 @@ def test_server_of_short_calls_is_watched(network: Network):
     assert answer(client)[0] == "ConnectionResetError"
 
 
+def test_no_client_hangs_for_ten_seconds_on_a_frozen_server(network: Network):
+    """Its kernel still accepts connections, and acknowledges requests."""
+    until_answered(network)
+    accepted = call_in_flight(network)
+    until_watched(network.clean(), SERVERS[0])
+    time.sleep(0.5)  # for the server to close the first probe
+    network.processes[0].send_signal(signal.SIGSTOP)
+    never_accepted = call_in_flight(network)
+    assert [answer(each)[0] for each in (never_accepted, accepted)] == ["ConnectionResetError"] * 2
+
+
 def test_connections_to_a_living_server_stay(network: Network):
     until_answered(network)
     cleaner = network.clean()
@@ -265,7 +278,7 @@ def test_connections_to_a_living_server_stay(network: Network):
     until_watched(cleaner, SERVERS[0])
     network.lead_to(SERVERS[1])
     assert answer(network.call("/"))[0] == "second"
-    time.sleep(3)  # nothing happens, which is no event either
+    time.sleep(FROZEN_ROUNDS + 2)  # nothing happens, which is no event either
     assert client.poll() is None
 
 

@@ -20,6 +20,7 @@ from oned.config.publisher import Options
 from oned.config.settings import EventSettings
 from oned.model.calls.registry import WITHHELD
 from oned.model.tables.row_changes import RowChange
+from oned.net.accepted import AcceptedConnections
 from oned.transactions.feed import Feed
 from oned.transactions.vault import Vault
 
@@ -30,7 +31,9 @@ async def test_a_taken_port_is_bound_later_and_follows_subscriptions(server, one
     with socket.create_server(("127.0.0.1", 0)) as holder, capture_logs() as logs:
         options = Options(port=holder.getsockname()[1])
         services.config = replace(services.config, events=EventSettings(options=options))
-        events = publisher.Publisher(server.changes, Feed(followed.put_nowait))
+        events = publisher.Publisher(
+            server.changes, Feed(followed.put_nowait), AcceptedConnections()
+        )
         events.start()
         while not logs:
             await asyncio.sleep(0.01)
@@ -80,7 +83,7 @@ async def port(server, one):
     port, services = Port(server, one), server.changes.services
     options = Options(port=port.number)
     services.config = replace(services.config, events=EventSettings(options=options))
-    events = publisher.Publisher(server.changes, Feed(lambda _: None))
+    events = publisher.Publisher(server.changes, Feed(lambda _: None), AcceptedConnections())
     events.start()
     port.publisher = events
     while True:

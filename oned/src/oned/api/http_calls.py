@@ -63,7 +63,7 @@ _log = structlog.get_logger()
 
 
 class _SetBusy(Protocol):
-    def __call__(self, protocol: object, *, is_busy: bool) -> None:
+    def __call__(self, protocol: object, *, is_busy: bool, is_stream: bool = False) -> None:
         """Mark a connection as busy, which protects it from eviction, or as idle again."""
 
 

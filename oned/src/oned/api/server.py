@@ -186,6 +186,7 @@ class ApiServer:
             hsts_seconds=self._config.api_tls.hsts_seconds,
             rejected=self._rejected,
             until_due=self._turns.until_due,
+            accepted=self.internals.services.accepted,
             front=partial(
                 SimpleConnection,
                 answer=self._calls.handle_simple,
@@ -287,7 +288,8 @@ class ApiServer:
         if request.path not in self.open_when_closed and (reason := self._why_closed()):
             text = f"Cannot process request, {reason}\n"
             return web.Response(status=503, text=text, headers=TRY_AGAIN)
-        self._calls.set_busy(request.protocol, is_busy=True)
+        is_stream = "Upgrade" in request.headers
+        self._calls.set_busy(request.protocol, is_busy=True, is_stream=is_stream)
         try:
             return await route(request)
         finally:

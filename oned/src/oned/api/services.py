@@ -21,6 +21,7 @@ from oned.model.access.callers import Caller
 from oned.model.accounts import protection
 from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.calls.failures import Failure
+from oned.net.accepted import AcceptedConnections
 from oned.net.disconnects import Disconnects
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
@@ -57,6 +58,7 @@ class Services(TransactionServices):
         self.freshness = Freshness(database, sources.now)
         self.clients = Clients(config.trusted_proxies, self.vault)
         self.peer_calls = PeerCalls(database)
+        self.accepted = AcceptedConnections()
         self.disconnects = Disconnects(lambda: self.metrics.reject("answer_not_taken"))
         self.tickets = Tickets(self.vault, sources)
         self.authenticator = Authenticator(

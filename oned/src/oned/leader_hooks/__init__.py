@@ -12,5 +12,6 @@ Begin with ``runner``.
 - their health: ``health``, ``rehearsal``, ``metrics``
 - the resident hook for floating IPs: ``vip``, ``floating``, ``addresses``, ``interfaces``
 - the kernel and the local network: ``netlink``, ``neighbours``, ``inquiry``
+- ending a former leader's connections: ``orphans``, ``tickles``
 - the resident hook for Kubernetes: ``kubernetes``, ``endpoint_slice``, ``witness``
 """

@@ -15,7 +15,7 @@ import structlog
 from oned.base.background import Supervisor
 from oned.base.errors import HookError
 from oned.leader_hooks.addresses import plan_puts, plan_removals
-from oned.leader_hooks.interfaces import Interfaces
+from oned.leader_hooks.interfaces import ANSWER_SECONDS, Interfaces
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -235,6 +235,10 @@ class FloatingAddresses:
         removes the address and raises ``HookError``.
         """
         await held.wait()
+        # A frozen former leader's kernel answers an IPv6 probe to all neighbours, and so takes the
+        # clients back. Do not probe until its address has expired.
+        is_patient = floating.address.version == 6 and not self._solo  # noqa: PLR2004
+        probe_from = self._announce_until[floating] if is_patient else 0.0
         while True:
             if not self._leads():
                 await asyncio.sleep(SOONER_SECONDS)
@@ -244,6 +248,9 @@ class FloatingAddresses:
                     await self._interfaces.announce(floating)
                 except HookError as error:
                     self._warn(floating, "not announced", str(error))
+            if time.monotonic() < probe_from:
+                await asyncio.sleep(ANSWER_SECONDS + ANNOUNCE_PAUSE_SECONDS)
+                continue
             others = await self._interfaces.others(floating)
             if not others:
                 self._clear_problem(floating, AddressProblem.ELSEWHERE)

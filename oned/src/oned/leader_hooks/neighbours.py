@@ -2,9 +2,9 @@
 
 A gratuitous ARP (RFC 5227, section 3) or an unsolicited neighbour advertisement (RFC 4861, section
 7.2.6) makes neighbours and switches replace their entries for the old leader's machine. A probe
-(RFC 5227, section 2.1.1; RFC 4862, section 5.4) is answered by any holder of the address, and
-changes no cache. The frames are built here, because starting ``arping`` costs more than the
-announcement.
+(RFC 5227, section 2.1.1; RFC 4862, section 5.4) is answered by any holder of the address. With
+IPv6, that answer is an announcement too. The frames are built here, because starting ``arping``
+costs more than the announcement.
 
 The kernel takes 20 to 50 ms to close a packet socket, so open, send and close in a thread.
 """

@@ -4,6 +4,7 @@ Clients use a server's *API port*. The other servers of its zone, its peers, use
 with mutual TLS. Begin with ``listener`` for connections, or ``tls`` for certificates.
 
 - ``listener`` accepts and limits connections, and ``protocols`` tells TLS from plain HTTP
+- ``accepted`` lists the connections to the floating IP, for the next leader
 - ``http`` extends aiohttp's handling of a connection
 - ``disconnects`` cancels a read whose client has left
 - ``tls`` builds TLS contexts and reloads certificates, which ``pki`` issues and validates

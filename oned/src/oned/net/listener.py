@@ -21,6 +21,7 @@ from aiohttp import web
 
 from oned.base.background import Supervisor
 from oned.net import protocols
+from oned.net.accepted import AcceptedConnections, Ends
 from oned.net.http import Handler
 
 ACCEPTS_IN_ROUND = 32
@@ -68,10 +69,12 @@ def _is_dual_stack(host: str) -> bool:
 class _Connection:
     """An accepted connection. ``address`` is None once it no longer counts against the limits."""
 
-    __slots__ = ("address", "is_exposed", "task", "transport")
+    __slots__ = ("address", "ends", "is_answering", "is_exposed", "task", "transport")
 
     def __init__(self, address: Hashable) -> None:
         self.address = address
+        self.ends: Ends | None = None
+        self.is_answering = False
         self.is_exposed = False  # it comes from another machine, without TLS
         self.transport: asyncio.BaseTransport | None = None
 
@@ -95,6 +98,7 @@ class Listener:
         until_due: awaited with the client's address before the handshake, to throttle it.
         front: returns the protocol that gets a new connection instead of the server's. It must
             pass on the connection, or its loss.
+        accepted: is told of each connection.
     """
 
     def __init__(
@@ -113,6 +117,7 @@ class Listener:
         rejected: Rejected | None = None,
         until_due: Callable[[Hashable], Awaitable[None]] | None = None,
         front: Callable[[Handler], asyncio.Protocol] | None = None,
+        accepted: AcceptedConnections | None = None,
     ) -> None:
         self._server = server
         self._host = host
@@ -127,6 +132,7 @@ class Listener:
         self._rejected = rejected
         self._until_due = until_due
         self._front = front
+        self._accepted = accepted or AcceptedConnections()
         self._sockets: list[socket.socket] = []
         self._by_protocol: dict[Any, _Connection] = {}
         self._count: Counter[Hashable] = Counter()
@@ -227,10 +233,7 @@ class Listener:
         except OSError:
             listening.close()
             raise
-        # Lets a leader that has handed over answer its last calls from the floating IP, which it no
-        # longer has. Only IPv4 checks that. It needs CAP_NET_ADMIN or CAP_NET_RAW.
-        with suppress(OSError):
-            listening.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
+        self._accepted.prepare(listening)
         self._sockets.append(listening)
         return int(listening.getsockname()[1])
 
@@ -268,11 +271,15 @@ class Listener:
             return None
         return self._refusal(str(connection.address))
 
-    def set_busy(self, protocol: object, *, is_busy: bool) -> None:
-        """Mark a connection as busy with a request, or as idle. Only idle ones are evicted."""
+    def set_busy(self, protocol: object, *, is_busy: bool, is_stream: bool = False) -> None:
+        """Mark a connection as busy with a request, or as idle. Only idle ones are evicted.
+
+        A stream, such as a WebSocket, has no last answer for which the next leader could wait.
+        """
         connection = self._by_protocol.get(protocol)
         if connection is None or connection.address is None:
             return
+        connection.is_answering = is_busy and not is_stream
         if is_busy:
             self._mark_busy(connection)
         else:
@@ -294,13 +301,14 @@ class Listener:
             try:
                 accepted, address = listening.accept()
             except BlockingIOError, InterruptedError, ConnectionAbortedError:
-                return
+                break
             except OSError as error:
                 if error.errno not in _EXHAUSTED:
                     raise
                 self._pause(listening, error)
-                return
-            self._admit(accepted, address[0])
+                break
+            self._admit(accepted, address)
+        self._accepted.report()
 
     def _pause(self, listening: socket.socket, error: OSError) -> None:
         """Stop accepting for a moment. The socket stays readable, so the event loop would spin."""
@@ -317,11 +325,12 @@ class Listener:
 
         loop.call_later(EXHAUSTED_PAUSE_SECONDS, resume)
 
-    def _admit(self, accepted: socket.socket, address: Hashable) -> None:
+    def _admit(self, accepted: socket.socket, client: tuple[Any, ...]) -> None:
         """Count a new connection and start its task, evicting an idle one at a limit.
 
         Refuse the new connection if none can be evicted.
         """
+        address = client[0]
         is_free = self._make_room(
             "connections_by_address",
             self._count[address] >= self._most_by_address,
@@ -334,6 +343,7 @@ class Listener:
         with suppress(OSError):
             accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection = _Connection(address)
+        connection.ends = self._accepted.add(accepted, client, lambda: connection.is_answering)
         self._count[address] += 1
         self._total += 1
         self._mark_idle(connection)
@@ -429,4 +439,5 @@ class Listener:
         if not self._count[connection.address]:
             del self._count[connection.address], self._idle_by_address[connection.address]
         self._total -= 1
+        self._accepted.remove(connection.ends)
         connection.address = None

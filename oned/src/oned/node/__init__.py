@@ -10,7 +10,7 @@ identity of one server's database. A leader adopts a server by assigning it its 
 
 - shared state and scheduling: ``replica``, ``server_status``, ``settings``, ``steps``, ``runtime``
 - peers: ``transport``, ``connections``, ``peer_handler``, ``mailbox``, ``sample_channel``,
-  ``call_channel``
+  ``call_channel``, ``client_channel``
 - waiting callers: ``pending_proposals``, ``pending_reads``, ``mirror_wait``
 - leadership: ``role_changes``, ``elections``, ``leaderless``, ``fitness``, ``disk_watch``
 - membership: ``admission``, ``lineage``, ``address_conflicts``, ``membership``, ``adoption``,

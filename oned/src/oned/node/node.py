@@ -21,6 +21,7 @@ from oned.model.tables.entry import Change, Reader, encode
 from oned.node.admission import Admission
 from oned.node.adoption import Adoption
 from oned.node.call_channel import CallChannel
+from oned.node.client_channel import ClientChannel
 from oned.node.connections import Connections
 from oned.node.corruption import CorruptionCheck
 from oned.node.database_jobs import DatabaseJobs
@@ -90,6 +91,7 @@ class Node:
         self.mailbox = Mailbox(self._replica, self._connections)
         self.samples = SampleChannel(self._replica, self._connections)
         self.calls = CallChannel(self._replica, self._connections)
+        self.clients = ClientChannel(self._replica, self._connections)
         self.fitness = FitnessWatch(
             self._replica,
             self._status,
@@ -227,6 +229,7 @@ class Node:
             snapshots=self.snapshots,
             samples=self.samples,
             calls=self.calls,
+            clients=self.clients,
             fitness=self.fitness.exchange,
             database_failed=self._database_failed,
         )

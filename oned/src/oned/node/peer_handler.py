@@ -15,6 +15,7 @@ from oned.node import address_conflicts
 from oned.node.admission import Admission, not_a_member
 from oned.node.adoption import Adoption
 from oned.node.call_channel import CallChannel
+from oned.node.client_channel import ClientChannel
 from oned.node.connections import Connections
 from oned.node.corruption import CorruptionCheck
 from oned.node.fitness.exchange import Exchange
@@ -34,6 +35,7 @@ from oned.node.transport.codec import (
     CallAck,
     CallCancel,
     CallChunk,
+    ClientConnections,
     DigestReply,
     DigestRequest,
     DigestVerdict,
@@ -74,6 +76,7 @@ class PeerHandler:
         snapshots: Snapshots,
         samples: SampleChannel,
         calls: CallChannel,
+        clients: ClientChannel,
         fitness: Exchange,
         database_failed: Callable[[StorageError], None],
     ) -> None:
@@ -93,6 +96,7 @@ class PeerHandler:
         self._snapshots = snapshots
         self._samples = samples
         self._calls = calls
+        self._clients = clients
         self._fitness = fitness
         self._database_failed = database_failed
         self._reached: tuple[Configuration | None, tuple[bytes, ...]] = _NOT_CONNECTED
@@ -242,7 +246,8 @@ class PeerHandler:
         """Dispatch a frame by its type. A Raft message is queued for the next step.
 
         Raft messages are dropped if the queue is full, or the sender or recipient is wrong. While
-        the database is unusable, only adoptions, fitness reports and calls are dispatched.
+        the database is unusable, only adoptions, fitness reports, calls and the clients'
+        connections are dispatched.
         """
         if isinstance(frame, Adopt):
             self._steps.spawn(self._adoption.received(link, frame))
@@ -250,6 +255,8 @@ class PeerHandler:
             self._fitness.received(link, frame)
         elif isinstance(frame, CallChunk | CallAck | CallCancel):
             self._calls.received(link, frame)
+        elif isinstance(frame, ClientConnections):
+            self._clients.received(link, frame)
         elif self._status.trouble is not None:
             return
         elif isinstance(frame, DigestRequest | DigestReply | DigestVerdict):

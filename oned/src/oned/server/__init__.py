@@ -13,6 +13,7 @@ Begin with ``daemon``, which runs the process, and ``assembly``, which wires its
 - ``installation`` checks a new server's machine, and fits oned.conf to it
 - ``archiver`` writes the log's archive, and ``standby`` replays another zone's
 - ``sealing`` collects and restores the keys and settings in encrypted backups
+- ``connection_resets`` ends the connections that clients have to a former leader
 - ``leader_probe`` tells clients who leads
 - ``admin_reset`` restores oneadmin's login
 - ``probes`` checks the server's health, and ``exporter`` provides metrics of hosts and VMs

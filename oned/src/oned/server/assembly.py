@@ -56,6 +56,7 @@ from oned.server import (
 )
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
+from oned.server.connection_resets import ConnectionResets
 from oned.server.moves.mover import Mover
 from oned.server.probes import catalogue as probes
 from oned.server.probes import survival
@@ -96,6 +97,7 @@ class Parts:
     follower: standby.Follower
     audit: auditor.Auditor
     reverts: RevertCheck
+    resets: ConnectionResets
 
     async def start(self) -> None:
         """Open the admin and API ports, and start the node and the background services."""
@@ -108,6 +110,7 @@ class Parts:
         self.archiver.start()
         self.follower.start()
         self.audit.start()
+        self.resets.start()
 
     async def stop(self) -> None:
         """Stop all parts, and close the database.
@@ -123,6 +126,7 @@ class Parts:
         await self.api.stop()
         await self.federation.close()
         await self.events.stop()
+        await self.resets.stop()
         await self.samples.close()
         await self.follower.close()
         await self.archiver.close()
@@ -190,8 +194,9 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         _provide_service_files(node, environment)
 
     def leading(term: Term) -> None:
-        """Tell the leader hooks and the revert check that this server has become the leader."""
+        """Tell the hooks, the connection resets and the revert check that this server leads."""
         hooks.became_leader(term)
+        resets.leading()
         reverts.leading(term)
 
     def following(term: Term) -> None:
@@ -273,6 +278,8 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         call_channel=node.calls,
         keys=stored_settings.key_files(config, environment),
     )
+    accepted = api.internals.services.accepted
+    resets = ConnectionResets(node, hooks, accepted)
     credential_key.connect(store, api.changes.services, installed)
     public_certificate = Presenter(node, api.changes.services.vault, node.sources.shown_time)
     api_certificates.public = public_certificate.context_for
@@ -309,13 +316,14 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         hooks,
         cloud,
         _build_samples(api, node, environment),
-        Publisher(api.changes, feed),
+        Publisher(api.changes, feed, accepted),
         archiver,
         _build_problem_displays(node, api, feed, report, metrics.registry),
         federation,
         follower,
         auditor.Auditor(api.internals.dispatcher),
         reverts,
+        resets,
     )
 
 

@@ -10,7 +10,7 @@ The cleaner therefore runs on every node, as a DaemonSet. It reads the conntrack
 servers in it, and:
 
 - deletes unanswered connection attempts, so that the retransmission reaches the new leader;
-- resets open connections to a dead server, so that the client gets an error at once.
+- resets open connections to a dead or frozen server, so that the client gets an error at once.
 
 It needs CAP_NET_ADMIN in the host network, and no access to the Kubernetes API. `decisions` is
 pure, `conntrack` talks to the kernel, `arrivals` hears of new connections, `entries` parses the

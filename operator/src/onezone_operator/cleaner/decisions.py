@@ -17,7 +17,13 @@ A response takes milliseconds, and clients retransmit after a second.
 SILENT_PROBES = 3
 """Missed probes in a row after which a server is considered gone.
 
-A paused server still answers, because its kernel does.
+A frozen server still answers, because its kernel does.
+"""
+
+FROZEN_ROUNDS = 7
+"""Rounds for which a server must leave a probe's connection open to be considered frozen.
+
+The probe has closed its own side, so a running process closes the other as soon as it accepts it.
 """
 
 FORGET_SECONDS = 600.0
@@ -72,12 +78,15 @@ class _Server:
         seen: when the table last had a connection to it, in the caller's monotonic seconds.
         missed: probes missed since its last answer. None until it first answers, because a
             NetworkPolicy may admit clients but not this node.
+        ignored: rounds since it last closed a probe's connection. None until it first does, because
+            another program at this port may never do that.
         clients: those of its answered connections, when the table was last read.
         may_live: one of these was open or new. Without that, a silent server is not probed.
     """
 
     seen: float
     missed: int | None = None
+    ignored: int | None = None
     clients: frozenset[Address] = frozenset()
     may_live: bool = False
 
@@ -90,6 +99,8 @@ class Cleaner:
     _servers: dict[Address, _Server] = field(default_factory=dict)
     _awaits_answers: bool = field(default=False, init=False)
     """Whether ``learn`` last saw an attempt, whose answer may reveal a server."""
+    own_addresses: set[str] = field(default_factory=set, init=False)
+    """The IP addresses that probes come from. Their closed connections are not clients'."""
 
     def needs_attempts(self, arrivals: Iterable[Flow] | None) -> bool:
         """Return True if ``stuck`` could find anything, so that the table must be read for it.
@@ -130,6 +141,11 @@ class Cleaner:
         """
         return flow.service in self._servers
 
+    def _is_former_probe(self, flow: Flow) -> bool:
+        """Return True if this is a closed connection from this node to a server's own address."""
+        is_own = flow.client.ip in self.own_addresses and flow.service == flow.server
+        return is_own and flow.state is State.CLOSED
+
     @property
     def has_attempts(self) -> bool:
         """Whether any attempt is unanswered, in which case the table is read more often."""
@@ -143,6 +159,8 @@ class Cleaner:
         answered: dict[Address, list[Flow]] = {address: [] for address in self._servers}
         self._awaits_answers = False
         for flow in flows:
+            if self._is_former_probe(flow):
+                continue
             if flow.state is not State.ATTEMPT:
                 answered.setdefault(flow.server, []).append(flow)
             elif not self._is_direct(flow):
@@ -190,3 +208,20 @@ class Cleaner:
                     server.may_live = False
                     changes.gone.add(address)
         return changes
+
+    def frozen(self, closed: Mapping[Address, bool]) -> set[Address]:
+        """Record which servers have closed an earlier probe's connection, and return frozen ones.
+
+        Like a silent server, a frozen one is reported only once until it reacts again.
+        """
+        frozen = set()
+        for address, has_closed in closed.items():
+            server = self._servers[address]
+            if has_closed:
+                server.ignored = 0
+            elif server.ignored is not None:
+                server.ignored += 1
+                if server.ignored == FROZEN_ROUNDS:
+                    server.ignored = None
+                    frozen.add(address)
+        return frozen

@@ -2,7 +2,7 @@
 
 One loop deletes unanswered connection attempts from the node's conntrack table, so that the
 client's retransmission is routed again. The other probes the servers, and resets the connections to
-dead ones. Both read the table only when a new connection gives them a reason.
+dead or frozen ones. Both read the table only when a new connection gives them a reason.
 """
 
 import asyncio
@@ -96,6 +96,7 @@ async def _free_attempts(cleaner: Cleaner, table: Conntrack, arrivals: Arrivals)
 async def _watch_servers(cleaner: Cleaner, table: Conntrack, arrivals: Arrivals) -> None:
     """Probe the servers in the table, and reset connections to dead ones, until cancelled."""
     learn_at = time.monotonic()
+    half_closed: dict[Address, socket.socket] = {}
     while True:
         started = time.monotonic()
         if started >= learn_at and cleaner.needs_flows(arrivals.take(started)):
@@ -103,12 +104,18 @@ async def _watch_servers(cleaner: Cleaner, table: Conntrack, arrivals: Arrivals)
             cleaner.learn(await table.flows(), started)
             learn_at = started + max(LEARN_SECONDS, (time.process_time() - used) / LEARN_SHARE)
         servers = cleaner.servers
-        answers = await asyncio.gather(*map(_answers, servers))
+        closed = {each: _has_closed(half_closed[each]) for each in servers if each in half_closed}
+        frozen = cleaner.frozen(closed)
+        waiting = {each for each, has_closed in closed.items() if not has_closed} - frozen
+        for server in half_closed.keys() - waiting:
+            half_closed.pop(server).close()
+        answers = await asyncio.gather(*(_answers(each, half_closed) for each in servers))
+        cleaner.own_addresses.update(probe.getsockname()[0] for probe in half_closed.values())
         changes = cleaner.probed(dict(zip(servers, answers, strict=True)))
         for server in changes.watched:
             log.info("server watched", server=server.ip, port=server.port)
-        if changes.gone:
-            await _reset(table, changes.gone)
+        if gone := changes.gone | frozen:
+            await _reset(table, gone)
         await asyncio.sleep(started + PROBES_SECONDS - time.monotonic())
 
 
@@ -135,8 +142,13 @@ def _families() -> list[socket.AddressFamily]:
     return [socket.AF_INET]
 
 
-async def _answers(server: Address) -> bool:
-    """Return True if the server accepts, refuses or resets a TCP connection within the timeout."""
+async def _answers(server: Address, half_closed: dict[Address, socket.socket]) -> bool:
+    """Return True if the server accepts, refuses or resets a TCP connection within the timeout.
+
+    If ``half_closed`` has no connection to the server, the new one is shut down for writing, and
+    stored there. If the server does not accept, its entry is removed: another pod may get its
+    address.
+    """
     with socket.socket(socket.AF_INET6 if ":" in server.ip else socket.AF_INET) as probe:
         probe.setblocking(False)
         # Close with a reset. Otherwise the probe's own entry would keep the server on the list.
@@ -144,8 +156,21 @@ async def _answers(server: Address) -> bool:
         try:
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                 await asyncio.get_running_loop().sock_connect(probe, server)
-        except ConnectionRefusedError, ConnectionResetError:
-            return True
-        except OSError:
-            return False
+        except OSError as error:
+            if earlier := half_closed.pop(server, None):
+                earlier.close()
+            return isinstance(error, ConnectionRefusedError | ConnectionResetError)
+        if server not in half_closed:
+            with contextlib.suppress(OSError):  # The server has reset it already.
+                probe.shutdown(socket.SHUT_WR)
+            half_closed[server] = probe.dup()
+    return True
+
+
+def _has_closed(probe: socket.socket) -> bool:
+    """Return True if the server's process has closed a probe's connection, or sent anything."""
+    try:
+        probe.recv(1)
+    except OSError as error:
+        return not isinstance(error, BlockingIOError)
     return True

@@ -18,6 +18,7 @@ from oned.api.logins.guesses import network_of
 from oned.base.background import Supervisor, until_tick
 from oned.config.publisher import Options
 from oned.model.tables.row_changes import RowChange
+from oned.net.accepted import AcceptedConnections, Ends
 from oned.resources.hooks import call_events, state_events
 from oned.resources.hooks.call_events import CallEvent
 from oned.resources.hooks.state_events import SOURCES, StateEvent
@@ -43,7 +44,8 @@ _log = structlog.get_logger()
 class Publisher:
     """The event port of one server."""
 
-    def __init__(self, changes: Changes, feed: Feed) -> None:
+    def __init__(self, changes: Changes, feed: Feed, accepted: AcceptedConnections) -> None:
+        self._accepted = accepted
         self._services = changes.services
         self._outbox = changes.outbox
         self._feed = feed
@@ -138,6 +140,7 @@ class Publisher:
             return str(error)
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BYTES)
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SEND_BYTES)
+        self._accepted.prepare(listening)
         return await asyncio.start_server(self._accept, sock=listening, limit=zmtp.FRAME_BYTES_MAX)
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -154,7 +157,16 @@ class Publisher:
         waiting_max = self._options.high_water_mark
         subscriber = zmtp.Subscriber(reader, writer, waiting_max, self._follow, self._budget)
         self._budget.join(subscriber, network_of(peer[0].removeprefix("::ffff:")))
-        self._connections.spawn("event subscriber", subscriber.serve())
+        ends = self._accepted.add(writer.get_extra_info("socket"), peer)
+        self._accepted.report()
+        self._connections.spawn("event subscriber", self._serve_subscriber(subscriber, ends))
+
+    async def _serve_subscriber(self, subscriber: zmtp.Subscriber, ends: Ends | None) -> None:
+        """Serve a subscriber until it disconnects, and then record that for the peers."""
+        try:
+            await subscriber.serve()
+        finally:
+            self._accepted.remove(ends)
 
     def _evicted(self, address: str) -> None:
         """Count an evicted subscriber, and log a warning at most every ``_LOG_SECONDS``."""

@@ -29,7 +29,10 @@ PROTOCOL = 1
 REQUIRED = frozenset({"digests", "samples", "fitness", "calls"})
 """The features of the protocol without which a peer is refused."""
 
-SUPPORTS: tuple[str, ...] = tuple(sorted(REQUIRED))
+CLIENTS = "clients"
+"""The feature that adds the frame ``ClientConnections``."""
+
+SUPPORTS: tuple[str, ...] = tuple(sorted({*REQUIRED, CLIENTS}))
 """The features of the protocol that this server announces in its handshake.
 
 A server closes the connection on an unknown frame, and ignores unknown fields of a known one. A new
@@ -197,6 +200,19 @@ class CallCancel:
     number: int
 
 
+@dataclass(frozen=True, slots=True)
+class ClientConnections:
+    """A change of the connections that clients have to the sender: see ``oned.net.accepted``.
+
+    Attributes:
+        answering: those on which the sender, which does not lead, is about to answer a request.
+    """
+
+    opened: tuple[bytes, ...] = ()
+    closed: tuple[bytes, ...] = ()
+    answering: tuple[bytes, ...] = ()
+
+
 type Frame = (
     Hello
     | Adopt
@@ -208,6 +224,7 @@ type Frame = (
     | CallChunk
     | CallAck
     | CallCancel
+    | ClientConnections
     | Message
 )
 
@@ -229,6 +246,7 @@ _KINDS: tuple[type, ...] = (
     CallChunk,
     CallAck,
     CallCancel,
+    ClientConnections,
 )
 _NUMBERS = {kind: bytes((number,)) for number, kind in enumerate(_KINDS)}
 _DECODERS: tuple[msgspec.msgpack.Decoder[Frame], ...] = tuple(

@@ -58,6 +58,7 @@ class OneGate:
             most_by_address=CONNECTIONS_EACH,
             rejected=self._services.metrics.reject,
             until_due=self._services.turns.until_due,
+            accepted=self._services.accepted,
         )
         try:
             await self._listener.start()
