@@ -149,8 +149,12 @@ class Site:
         return f"{_PREFIX_IPV6}{list(self.machines).index(name) + 1}"
 
     def drop_packets(self, name: str) -> None:
-        """Lose all packets to and from a machine, as if it had died. Its links stay up."""
-        self.client.ip(*(f"link set {self._port(name, each)} nomaster" for each in Network))
+        """Lose all packets to and from a machine, as if it had died. Its links stay up.
+
+        Each command takes milliseconds. The clients go first, since a dead machine serves nobody.
+        """
+        networks = (Network.clients, Network.servers)
+        self.client.ip(*(f"link set {self._port(name, each)} nomaster" for each in networks))
 
     def unplug(self, name: str, network: Network) -> None:
         """Pull a cable, so that the machine's interface loses its carrier."""
