@@ -24,11 +24,11 @@ REPEAT_SECONDS = 60  # A receipt is kept for at least 120 s.
 class RepeatingTransport(xmlrpc.client.Transport):
     """Gives each call a key, and sends it to the endpoints in turn until it has its true answer."""
 
-    def __init__(self, endpoints: list[str], verify: str | bool) -> None:
+    def __init__(self, endpoints: list[str], authority: str) -> None:
         super().__init__()
         self.endpoints = itertools.cycle(endpoints)
         self.endpoint = next(self.endpoints)
-        self.verify = verify
+        self.verify = authority or True  # or else the CAs of the system
 
     def request(self, _host: str, _handler: str, body: bytes, **_: object) -> tuple:
         """Return the decoded answer to a call, or raise ``TimeoutError`` if it stays unknown."""
@@ -63,7 +63,7 @@ authority = settings / "trusted" / f"{url.hostname}_{url.port or 443}" / "ca.crt
 one = pyone.OneServer(endpoint, session=(settings / "one_auth").read_text().strip())
 # pyone has no parameter for the transport.
 one._ServerProxy__transport = RepeatingTransport(  # noqa: SLF001
-    [endpoint, *others], verify=str(authority) if authority.exists() else True
+    [endpoint, *others], str(authority) if authority.exists() else ""
 )
 for _ in range(int(count)):
-    print(one.template.instantiate(int(template)), flush=True)  # noqa: T201
+    print(one.template.instantiate(int(template), ""), flush=True)  # noqa: T201

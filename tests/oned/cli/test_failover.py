@@ -96,7 +96,10 @@ def kind_of_failure(client):
 
 
 def test_no_write_is_taken_for_a_read():
-    writes = [method.name for method in all_methods()._methods.values() if method.writes]
+    registry = all_methods()
+    writes = [
+        name for name in registry.names() if name.startswith("one.") and registry.get(name).writes
+    ]
     assert WRITE in writes
     assert not list(filter(failover.is_read, writes))
 
