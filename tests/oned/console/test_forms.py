@@ -5,6 +5,7 @@ import json
 import time
 
 from oned.base.errors import OutcomeUnknown
+from oned.console.forms.base import FORMS, ApiCall
 from oned.resources.accounts import receipts
 from tests.oned.console.browser import describe, new_key, submit
 
@@ -42,19 +43,30 @@ async def test_a_submit_that_was_lost_is_carried_out_by_its_repeat(admin, vm, da
     assert (await one("vm.info", vm)).STATE == 2
 
 
-async def test_a_submit_without_a_receipt_is_never_repeated(
-    admin, vm, server, database, monkeypatch
-):
+async def test_a_submit_without_a_receipt_is_never_repeated(admin, vm, database, monkeypatch):
     await submit(admin, "vm-hold", vm)
     dropped = {"key": new_key()}
     await submit(admin, "vm-release", vm, sent=dropped)
     await submit(admin, "vm-hold", vm)
     monkeypatch.setattr(receipts, "KEPT_SECONDS", 0)
-    await server.changes.decide(receipts.trim, 0)
+    await admin.api.changes.decide(receipts.trim, 0)
     applied = database.applied
     again = await submit(admin, "vm-release", vm, sent=dropped | {"attempt": "repeat"})
     assert (again["is_unknown"], again["can_retry"]) == (True, False)
     assert database.applied == applied
+
+
+async def test_follow_up_calls_take_effect_once(admin, vm, one, monkeypatch):
+    async def follow_up(_form, _answer, send):
+        calls = [ApiCall("one.document.allocate", f"NAME={name}", 7) for name in "ab"]
+        return [await send(call) for call in calls]
+
+    monkeypatch.setattr(FORMS["vm-hold"], "follow_up", follow_up)
+    sent = {"key": new_key()}
+    for attempt in ("first", "repeat"):
+        answer = await submit(admin, "vm-hold", vm, sent=sent | {"attempt": attempt})
+        assert answer["notes"] == [0, 1]
+    assert len((await one("documentpool.info", -2, -1, -1, 7)).DOCUMENT) == 2
 
 
 async def test_receipts_from_the_future_refuse_no_submit(admin, vm, database):

@@ -257,7 +257,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
             "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
             "closed": api.changes.services.why_closed() if node.database == "ok" else "",
             "keeps_receipts": node.database == "ok"
-            and leader_probe.keeps_receipts(api.changes.services),
+            and leader_probe.keeps_receipts(api.internals.services),
             "federation": federation.report(),
             "standby": follower.report(),
         }
@@ -287,7 +287,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
     admin_reset.serve(api, environment)
     api.add_route(original_probe.PATH, partial(original_probe.answer, node, archive=config.archive))
     api.open_when_closed.add(original_probe.PATH)  # or a copy would take this zone for gone
-    api.add_route(simple_http.PATH, partial(leader_probe.answer, node, api.changes.services))
+    api.add_route(simple_http.PATH, partial(leader_probe.answer, node, api.internals.services))
     api.open_when_closed.add(simple_http.PATH)
     follow_activation()
     cloud = cloud_assembly.build(node, api, config, environment, metrics)
