@@ -238,6 +238,7 @@ async def previewed(browser, form, oid, **values):
 )
 @pytest.mark.usefixtures("bob")
 async def test_a_submit_stops_if_its_result_has_changed(alice, one, change):
+    await one("vn.update", 0, "EXPLICIT_ACCESS=NO", 1)  # It stays open under a new owner.
     oid = await template(one, nic(SSH))
     stale = await previewed(alice, "vm-create", oid)
     await one(*change)

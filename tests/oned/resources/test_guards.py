@@ -240,7 +240,7 @@ def test_secure_boot_stays_with_its_firmware(zone, items, is_kept):
 def test_the_operator_knows_which_attributes_to_empty():
     declared = [guard for of_type in guards.BY_TYPE.values() for guard in of_type]
     names = {guard.path for guard in declared if "/" not in guard.path and not guard.is_quiet}
-    assert names == fixture_attributes.GUARDS
+    assert names | {"FORMER_DEFAULTS"} == fixture_attributes.GUARDS
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,8 @@ IO_LIMITS = (
 )
 
 _ALIAS = ("MAC", "VLAN_ID", "BRIDGE", "OPENNEBULA_MANAGED", *BANDWIDTH_LIMITS)
-_LINK = ("VN_MAD", "PHYDEV", "BRIDGE", *FILTERS)
+_LINK = ("VN_MAD", "PHYDEV", "BRIDGE", "FILTER")
+"""OpenNebula also lists the spoofing filters. A tenant may change those of an exclusive link."""
 
 
 def _items(vector: str, *keys: str) -> list[str]:

@@ -11,11 +11,14 @@ from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.networks import Network
 from oned.resources.networks.spoofing import SPOOFING
 from oned.resources.problems import guests
+from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nic_links
 from oned.storage import bootstrap
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.network_zone import NIC, Networks, parse
 
-LEASING = "VN_MAD=fw AR=[TYPE=IP4, IP=192.0.2.1, SIZE=9]"
+RANGE = "AR=[TYPE=IP4, IP=192.0.2.1, SIZE=9]"
+LEASING = f"VN_MAD=fw {RANGE}"
 END = 'FORMER_DEFAULTS=""'
 
 
@@ -79,3 +82,29 @@ def test_only_administrators_bring_a_former_default_back(zone):
         zone.update("FORMER_DEFAULTS=SPOOF", 2)
     zone.update("FORMER_DEFAULTS=spoofing", 2)
     assert zone.may_spoof(2)
+
+
+def test_an_old_guest_is_left_alone_until_the_former_defaults_end():
+    def port():
+        (nic,) = Vm.load(zone, 0).spec.vectors("NIC")
+        return nic_links.tags(nic)["trunks"], nic.get("FILTER_IP_SPOOFING", "")
+
+    def update(text):
+        zone.update(text)
+        zone.visit()
+        zone.finish()
+        return port()
+
+    with closing(Upgraded()) as zone:
+        zone.write(levels.reached(Level.MAINTENANCE))
+        zone.admin("vn.chown", zone.network(f"NAME=a VN_MAD=ovswitch {RANGE}"), ALICE.uid, -1)
+        zone.start(f"{NIC} NIC_DEFAULT=[FILTER_IP_SPOOFING=NO]")
+        assert update("MTU=1400") == ("", "NO")
+        zone.raise_level()
+        assert update("MTU=1300") == ("", "NO")
+        zone.migrate()
+        assert {"SPOOFING", "TRUNK"} <= set(zone.kept().split(","))
+        assert update("MTU=1200") == ("", "NO")
+        assert update("FORMER_DEFAULTS=TRUNK") == ("", "YES")
+        assert update(END) == ("0", "YES")
+        assert zone.progress() == "1 UPDATED"

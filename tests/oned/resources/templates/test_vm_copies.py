@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
@@ -312,6 +313,7 @@ def test_groups_and_filters_of_an_alias_are_reported_as_without_effect(zone):
     assert not zone.shown(".//TEMPLATE_WARNING")
     zone.complete("attachnic", alias)
     assert "SECURITY_GROUPS 100 of alias 2 do not apply" in zone.shown(".//TEMPLATE_WARNING")[0]
+    zone.admin("vn.update", 0, TemplateArgument.parse("FILTER_MAC_SPOOFING=NO"), 1)
     other = zone.vm(f"NIC=[NETWORK_ID=0] {alias}").template.get("TEMPLATE_WARNING")
     assert "SECURITY_GROUPS 100 of alias 1" in other
     assert "FILTER_MAC_SPOOFING of alias 1 does not apply" in other

@@ -198,6 +198,8 @@ def _port(number: int, port: Port, peers: list[int]) -> Iterator[_Flow]:
 
     if not port["ips"]:
         yield _CLAIMS, 3, port_match, _to(_STATE)
+        if port.get("is_untagged"):
+            yield _CLAIMS, 4, f"{port_match},vlan_tci=0x1000/0x1000", "drop"
     elif not port.get("has_vlans"):
         yield _CLAIMS, 3, f"{port_match},vlan_tci=0x1000/0x1000", "drop"
     for ip in map(ip_address, port["ips"]):

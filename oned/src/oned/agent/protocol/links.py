@@ -37,7 +37,10 @@ class Link(TypedDict):
 
 
 class Tags(TypedDict):
-    """The VLANs of an Open vSwitch port; 0 or empty if it has none. ``inner`` is for QinQ."""
+    """The VLANs of an Open vSwitch port; 0 or empty if it has none. ``inner`` is for QinQ.
+
+    In ``trunks``, 0 stands for untagged frames. A port with neither setting passes all VLANs.
+    """
 
     vlan: int
     trunks: str

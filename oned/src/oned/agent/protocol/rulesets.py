@@ -32,6 +32,7 @@ class _PortOptions(TypedDict, total=False):
     is_on_switch: bool
     has_vlans: bool
     peers: str
+    is_untagged: bool
 
 
 class Port(_PortOptions):
@@ -42,6 +43,7 @@ class Port(_PortOptions):
         is_on_switch: its bridge is one of Open vSwitch.
         has_vlans: its network names VLANs that the guest tags itself.
         peers: a key of the rule set's ``peers``. Everything from those MAC addresses is let in.
+        is_untagged: it is in no VLAN, so the switch would expose a tag behind a priority tag.
     """
 
     bridge: str

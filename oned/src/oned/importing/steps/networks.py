@@ -8,7 +8,15 @@ from oned.importing.steps import hosts
 from oned.importing.steps.leases import Leases
 from oned.importing.workspace import Workspace
 from oned.model.common import checks, former_defaults
-from oned.resources.networks import attributes, filtering, links, ranges, reservations, vlan_ids
+from oned.resources.networks import (
+    attributes,
+    filtering,
+    links,
+    ranges,
+    reservations,
+    tenancy,
+    vlan_ids,
+)
 from oned.resources.networks.drivers import OVS_FILTERING
 from oned.resources.networks.model import RESERVATIONS, Network
 from oned.resources.secgroups import rules
@@ -138,6 +146,9 @@ def store(space: Workspace) -> None:
             )
             vlan_ids.claim(draft, network, vlan_links)
             former_defaults.write(draft.call, network)
+            if tenancy.close(draft.call, network):
+                problem = "A tenant owns it, so VDCs no longer let other users join it"
+                space.note(network, problem, "To share it, use 'onevnet chmod'.")
             space.store(network, draft)
     for group in space.held(SecurityGroup).values():
         draft = space.draft()

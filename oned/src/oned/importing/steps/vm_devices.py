@@ -12,20 +12,23 @@ from oned.importing.workspace import NO_ACTION, Workspace
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.datastores import backends
-from oned.resources.networks import filtering, links
+from oned.resources.networks import filtering, links, trunks
 from oned.resources.networks.model import Network
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms import attributes, domain
 from oned.resources.vms.adoption import imported
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_groups, nic_links, own_links, security
+from oned.resources.vms.network import nic_filters, nic_groups, nic_links, own_links, security
 
 Items = Mapping[str, str]
 _Notes = Iterator[tuple[str, str]]
 
 _SETTINGS = (*links.LIVE, *BANDWIDTH_LIMITS)
-_MARKS = (nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK, nic_groups.OWN)
+_MARKS = (
+    *(nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK, nic_groups.OWN),
+    *(nic_filters.INHERITED, trunks.UNTAGGED),
+)
 """OneZone's own items in a NIC. They are discarded, since any OpenNebula user could write them."""
 _BOOKKEEPING = {*_MARKS, "VROUTER_AR_ID", "VROUTER_NIC_ID", "VROUTER_UNCOUNTED"}
 _BOOKKEEPING |= {"NAME", "VOLUME_TYPE", *(backend.volume_item for backend in backends.ALL)}

@@ -100,12 +100,9 @@ def write(call: Call, found: PoolObject) -> bool:
 def check(call: Call, found: PoolObject, old: Template) -> None:
     """Refuse the names that an object lists beyond those in ``old``, if they are unknown.
 
-    Only administrators may add any. An empty list is removed from the object's template.
+    Only administrators may add any.
     """
-    names = listed(found.template)
-    if not names:
-        found.template.remove(ATTRIBUTE)
-    added = names - listed(old)
+    added = listed(found.template) - listed(old)
     if added and not call.caller.is_admin:
         raise unauthorized(
             call.caller.uid, f"Only group oneadmin may add to {ATTRIBUTE}", attribute=ATTRIBUTE

@@ -169,10 +169,10 @@ def _changes_only(update: Update, name: str) -> bool:
     return all(update.old.values(other) == update.new.values(other) for other in others)
 
 
-def _opens_trunk(update: Update, _path: str) -> bool:
+def _untags(update: Update, _path: str) -> bool:
     """Return True if an administrator leaves an Open vSwitch network without any VLAN tags.
 
-    Its ports would carry all VLANs. The same update is refused for other users.
+    Its ports would join the untagged network. The same update is refused for other users.
     """
     is_switch = update.old.get("VN_MAD") == update.new.get("VN_MAD") == "ovswitch"
     names_tags = "AUTOMATIC_VLAN_ID" in update.new or bool(update.new.get("VLAN_TAGGED_ID"))
@@ -218,7 +218,7 @@ def _is_other_tenant(update: Update, _path: str) -> bool:
 
 
 _FILTERS = (Guard("FILTER_IP_SPOOFING", _is_on), Guard("FILTER_MAC_SPOOFING", _is_on))
-_NETWORK = (Guard("EXPLICIT_ACCESS", _is_on), *_FILTERS, Guard("VLAN_ID", _opens_trunk))
+_NETWORK = (Guard("EXPLICIT_ACCESS", _is_on), *_FILTERS, Guard("VLAN_ID", _untags))
 _ADMIN_OPERATIONS = Guard("VM_ADMIN_OPERATIONS")
 _HOST_FAILURE = (
     Guard("HA_POLICY", lambda update, path: bool(HA_POLICY.read(update.stored(path), ""))),
@@ -300,16 +300,16 @@ OF_MACHINE = (
 """The guards of ``one.vm.updateconf``."""
 
 
-def of_range(*, has_groups: bool, is_trunk: bool) -> list[Guard]:
+def of_range(*, has_groups: bool, is_untagged: bool) -> list[Guard]:
     """Return the guards of ``one.vn.update_ar``.
 
     Args:
         has_groups: the network has security groups, so those of the range only allow more traffic.
-        is_trunk: without a VLAN_ID, the range's ports would carry all VLANs.
+        is_untagged: without a VLAN_ID, the range's ports would join the untagged network.
     """
     guards = list(_FILTERS)
     if not has_groups:
         guards.append(Guard("SECURITY_GROUPS"))
-    if is_trunk:
+    if is_untagged:
         guards.append(Guard("VLAN_ID", lambda update, _: update.caller.is_admin))
     return guards

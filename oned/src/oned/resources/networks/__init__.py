@@ -11,7 +11,8 @@ VLAN and so on.
 - ``leases``, ``gateways``: choose free addresses.
 - ``lease_rows``, ``shared_leases``, ``holders``, ``router_ports``: store who uses a network.
 - ``links``, ``drivers``, ``vlan_ids``, ``filtering``, ``bandwidth``: validate and complete links.
-- ``overlaps``, ``bridges``: keep tenants out of each other's addresses.
+- ``spoofing``, ``trunks``: the defaults that hold a guest to its addresses and its VLAN.
+- ``tenancy``, ``overlaps``, ``bridges``: keep tenants out of each other's networks and addresses.
 - ``updates``: tracks which VMs lack a network's latest settings.
 - ``lease_holders``: finds what has leases in a network.
 - ``first_links``: records an imported network's settings before its first update.

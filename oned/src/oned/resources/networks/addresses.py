@@ -19,6 +19,7 @@ from oned.resources.networks import (
     overlaps,
     ranges,
     reservations,
+    tenancy,
 )
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import LeaseEditor
@@ -57,6 +58,7 @@ def register(registry: Registry) -> None:
                     definitions.check_shared(network)
                     links.apply(draft, network)
                     reservations.check_link(call, network)
+                    tenancy.check(call, network)
                     overlaps.check(call, network)
                     footprint.limit(Network.KIND, call, network.uid, oid)(network)
                     call.warn_of(network.template)
@@ -145,7 +147,7 @@ def _with_guards(call: Call, network: Network, target: Range, items: dict[str, s
     )
     kept = guards.of_range(
         has_groups=bool(filtering.group_ids(network.template)),
-        is_trunk=network.vn_mad == "ovswitch" and not is_tagged,
+        is_untagged=network.vn_mad == "ovswitch" and not is_tagged,
     )
     guards.keep(call, kept, network.oid, old, new)
     return Vector(items | new.pick(guard.path for guard in kept))

@@ -71,13 +71,16 @@ class _Optional(types.Integer):
 class _VlanList(types.Type[tuple[range, ...]]):
     _WORDS = types.ListOf(types.Pattern(r"\d{1,4}(-\d{1,4})?", "an ID or FIRST-LAST"), most=64)
 
+    def __init__(self, lowest: int) -> None:
+        self._lowest = lowest
+
     def parse(self, text: str) -> tuple[range, ...]:
         """Parse a list such as ``100,110-120`` into ranges of VLAN IDs; none if it means "off"."""
         if self.is_empty(text):
             return ()
         bounds = [sorted(map(int, word.split("-"))) for word in self._WORDS.parse(text)]
-        if not bounds or any(each[0] < 1 or each[-1] > VLAN_MAX for each in bounds):
-            raise types.BadValue(f"VLAN IDs from 1 to {VLAN_MAX}, such as 100,110-120")
+        if not bounds or any(each[0] < self._lowest or each[-1] > VLAN_MAX for each in bounds):
+            raise types.BadValue(f"VLAN IDs from {self._lowest} to {VLAN_MAX}, such as 100,110-120")
         return tuple(range(each[0], each[-1] + 1) for each in bounds)
 
     def format(self, value: tuple[range, ...]) -> str:
@@ -137,7 +140,8 @@ class _Options(types.Type[dict[str, str]]):
 
 ID = _Optional(1, VNI_MAX)
 IDS = ("VLAN_ID", "OUTER_VLAN_ID")
-VLAN_LIST = _VlanList()
+TRUNKS = _VlanList(0)
+"""VLAN_TAGGED_ID, in which 0 stands for untagged frames."""
 VLAN_LISTS = ("VLAN_TAGGED_ID", "CVLANS")
 OPTIONS = _Options()
 VN_MAD = types.Choice(*DRIVERS, later=("ebtables", "elastic", "nodeport", "vcenter"))
@@ -154,7 +158,8 @@ IN_RANGE: Mapping[str, types.Type[Any]] = {
     "BRIDGE_TYPE": types.Choice("linux", OPEN_VSWITCH, later=("openvswitch_dpdk", "none")),
     "MTU": _MTU,
     **dict.fromkeys(IDS, ID),
-    **dict.fromkeys(VLAN_LISTS, VLAN_LIST),
+    "VLAN_TAGGED_ID": TRUNKS,
+    "CVLANS": _VlanList(1),
     **dict.fromkeys(BANDWIDTH_LIMITS, _Optional(1, 2**32 - 1)),
     **{name: kind.lenient() for name, kind in _VXLAN.items()},
 }

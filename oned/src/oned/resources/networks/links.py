@@ -20,6 +20,7 @@ from oned.resources.networks import (
     filtering,
     first_links,
     groups,
+    spoofing,
     updates,
     vlan_ids,
 )
@@ -119,6 +120,8 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     links = by_range(network)
     for link in links.values():
         check(link)
+        if any(0 in span for span in drivers.TRUNKS.read(link.get("VLAN_TAGGED_ID", ""), ())):
+            call.require(Level.SAFE_DEFAULTS, "VLAN_TAGGED_ID with 0")
     if not network.is_reservation:
         offered: list[checks.Values] = [preset, *preset.vectors("AR")] if preset else []
         shared = [link for link in links.values() if _may_share_bridge(link)]
@@ -274,6 +277,12 @@ def _warn(network: Network, links: Mapping[int, Link]) -> None:
             for link in links.values()
             if not filtering.is_filtered(link)
         )
+    unused.update(
+        f"{filtering.IP_FILTER} does not apply to range {it.id}, which leases no IP addresses."
+        for it in network.ranges
+        if it.type == "ETHER"
+        and checks.is_yes(network.attributes(it.id, filtering.FILTERS), filtering.IP_FILTER)
+    )
     if template.get(OVS_FILTERING) and not any(map(filtering.is_on_switch, links.values())):
         unused.add(f"{OVS_FILTERING} has no effect without Open vSwitch.")
     is_off = template.get(BRIDGE_FILTERING) and not checks.is_yes(template, BRIDGE_FILTERING)
@@ -311,10 +320,23 @@ def _update_vms(
             break
     keys = (*LIVE, *BANDWIDTH_LIMITS)
     is_relinked = any(old.get(key) != new.get(key) for old, new in pairs for key in keys)
-    if is_relinked or former_defaults.kept(former) != former_defaults.kept(network):
+    is_refiltered = _is_refiltered(draft.call, former, network)
+    has_ended = former_defaults.kept(former) != former_defaults.kept(network)
+    if is_relinked or is_refiltered or has_ended:
         first_links.record(draft, network, before)
         updates.begin(draft, network)
     elif draft.call.has(Level.SAFE_DEFAULTS):
         had, has = groups.by_range(former), groups.by_range(network)
         if any(had[key] != has[key] for key in had.keys() & has.keys()):
             updates.regroup(draft, network)
+
+
+def _is_refiltered(call: Call, former: Network, network: Network) -> bool:
+    """Return True if NICs are to get other spoofing filters. Warn if they must keep theirs."""
+    had, has = map(spoofing.by_range, (former, network))
+    if all(had[key] == has[key] for key in had.keys() & has.keys()):
+        return False
+    is_kept = spoofing.SPOOFING.applies(call, network)
+    if is_kept and updates.vms_of(call, network):
+        call.warn("Existing NICs keep their spoofing filters while FORMER_DEFAULTS lists SPOOFING")
+    return not is_kept

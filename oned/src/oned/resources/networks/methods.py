@@ -35,7 +35,7 @@ from oned.resources.networks import (
     links,
     overlaps,
     reservations,
-    spoofing,  # noqa: F401
+    tenancy,
     updates,
     views,
     vlan_ids,
@@ -71,6 +71,7 @@ def _apply_update(draft: Draft, network: Network) -> None:
     """
     links.apply(draft, network)
     reservations.check_link(draft.call, network)
+    tenancy.check(draft.call, network)
     overlaps.check(draft.call, network)
 
 
@@ -198,6 +199,8 @@ def set_up(
             definitions.add(call, network, vector)
     definitions.check_shared(network)
     links.apply(draft, network, preset)
+    tenancy.check(call, network, preset)
+    tenancy.close(call, network)
     overlaps.check(call, network)
     sealing.seal(draft, Network.KIND, new, old=Template())
     RESOURCE.quota(call, network.uid, network.oid)(network)

@@ -22,6 +22,7 @@ from oned.resources.networks import (
     leases,
     links,
     ranges,
+    tenancy,
     vlan_ids,
 )
 from oned.resources.networks.gateways import Gateways
@@ -46,7 +47,8 @@ _LINK = ("BRIDGE", "PHYDEV", *drivers.INHERITED)
 
 def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateArgument) -> int:
     """Reserve addresses of network ``oid``, and return the new or extended reservation's ID."""
-    parent = call.load_authorized(Network, oid, Right.USE)
+    parent = call.load(Network, oid)
+    tenancy.authorize_lease(call, parent)
     text = given.accept()
     if parent.is_reservation:
         raise action_error("Cannot reserve addresses from a reserved VNET")

@@ -50,7 +50,7 @@ def assign(draft: Draft, network: Network, former: Network | None, preset: Templ
         is_automatic=network.outer_vlan_id_automatic,
     )
     if not call.caller.is_admin and not _is_tagged(network.template, network.vlan_id):
-        # An Open vSwitch port without tags is a trunk of all VLANs.
+        # An Open vSwitch port without tags is in the network that all untagged ports share.
         had_tags = former and _is_tagged(former.template, former.vlan_id)
         if had_tags or (preset and _is_tagged(preset, preset.get("VLAN_ID"))):
             raise _untagging(call)
@@ -140,7 +140,7 @@ def _parts(network: Network) -> list[checks.Values]:
 def _read(name: str, text: str) -> Sequence[range]:
     """Parse a value of the VLAN attribute ``name`` into ranges of IDs; none if unset or invalid."""
     if name in drivers.VLAN_LISTS:
-        return drivers.VLAN_LIST.read(text, ())
+        return drivers.TRUNKS.read(text, ())
     number = drivers.ID.read(text, 0)
     return [range(number, number + 1)] if number else []
 

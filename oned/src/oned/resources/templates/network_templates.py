@@ -26,7 +26,7 @@ from oned.model.common.weak_references import ById
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.resources import clusters
-from oned.resources.networks import attributes, definitions, links, methods, vlan_ids
+from oned.resources.networks import attributes, definitions, links, methods, spoofing, vlan_ids
 from oned.resources.networks.model import SIZE_MAX, Network
 from oned.template import Template, types
 
@@ -73,6 +73,13 @@ def _check(call: Call, found: NetworkTemplate, old: Template) -> None:
     if not call.caller.is_admin and vlan_ids.tagging(new) != vlan_ids.tagging(old):
         raise unauthorized(
             call.caller.uid, "Only group oneadmin may set the VLAN IDs of a network template"
+        )
+    # Nor do instances need an exclusive link for the filters that their template lifts.
+    if not call.caller.is_admin and spoofing.settings(new) != spoofing.settings(old):
+        raise unauthorized(
+            call.caller.uid,
+            "Only group oneadmin may change what decides the spoofing filters of a network"
+            f" template: {', '.join(spoofing.DECIDING)} and the TYPE of its address ranges",
         )
 
 

@@ -8,14 +8,12 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 
 from oned.model.access.acl import ObjectType
-from oned.model.access.permissions import Right
-from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, referenced
 from oned.model.common import checks, references, usage
 from oned.model.pools import objects
-from oned.resources.networks import filtering, holders, leases
+from oned.resources.networks import filtering, holders, leases, tenancy
 from oned.resources.networks.model import Network
 from oned.resources.networks.router_ports import PORTS, ROUTER, Port
 from oned.resources.secgroups.model import SecurityGroup
@@ -51,7 +49,7 @@ def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
     uid = router.uid if own is None else call.caller.uid
     with referenced():
         network = draft.edit(Network, references.find_id(call, Network.KIND, nic, uid))
-    call.authorize(needs(Right.USE, network, Network.KIND))
+    tenancy.authorize_lease(call, network)
     number = max((int(it["NIC_ID"]) for it in router.nics), default=-1) + 1
     nic |= {"NIC_ID": str(number), "NETWORK": network.name, "NETWORK_ID": str(network.oid)}
     if checks.is_yes(nic, "FLOATING_IP"):

@@ -113,8 +113,8 @@ def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
         add(node, "virtualport", type="openvswitch")
         if filtering.is_filtered(nic):  # Its VLANs belong to the port behind the filter.
             add(add(node, "vlan", trunk="yes"), "tag", id=CLOSED_VLAN)
-        elif tag := nic_links.first_tag(tags):
-            add(add(node, "vlan"), "tag", id=tag)
+        elif (tag := nic_links.first_tag(tags)) is not None:
+            add(add(node, "vlan", trunk=None if tag else "yes"), "tag", id=tag)
     add(node, "mac", address=nic["MAC"])
     add(node, "target", dev=nic["TARGET"])
     add(node, "model", type=model)

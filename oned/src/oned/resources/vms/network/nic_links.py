@@ -12,7 +12,7 @@ from oned.agent.protocol.links import ETHERNET_MTU, Link, Tags, Uplink
 from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.calls.call import Call
 from oned.model.common import checks
-from oned.resources.networks import bandwidth, drivers, links, updates
+from oned.resources.networks import bandwidth, drivers, links, trunks, updates
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS
 from oned.resources.networks.model import Network
 from oned.resources.vms.network import own_links
@@ -25,10 +25,11 @@ VERSION = own_links.VERSION
 OWN_LIMITS = "OWN_LIMITS"
 """The directions in which a NIC has bandwidth limits of its own, which updates leave alone."""
 
-DERIVED = (*links.FIXED, *links.LIVE, VERSION, OWN_LIMITS, OWN_LINK)
+DERIVED = (*links.FIXED, *links.LIVE, VERSION, OWN_LIMITS, OWN_LINK, trunks.UNTAGGED)
 """Never taken from a VM's template: the right to use one network opens no other link."""
 
 _NAME_MAX = 15
+_UNTAGGED_VLAN = "0"
 _MULTICAST = range(0xE000_0000, 0xF000_0000)
 
 
@@ -81,7 +82,8 @@ def _current(call: Call, network: Network, nic: Items) -> dict[str, str]:
     version.
     """
     number = updates.version(call, network.oid)
-    return links.of(network, int(nic["AR_ID"])) | {VERSION: str(number or "")}
+    link = links.of(network, int(nic["AR_ID"]))
+    return link | trunks.items(call, network, link) | {VERSION: str(number or "")}
 
 
 def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[str, str]:
@@ -114,6 +116,7 @@ def relinked(nic: Items, link: Items, defaults: Items, own: Collection[str]) -> 
     items = dict(nic) | {
         key: value for key, value in limits.items() if _direction(key) not in own_directions
     }
+    items[trunks.UNTAGGED] = link.get(trunks.UNTAGGED, "")
     if follows(nic, link):
         items |= {key: link.get(key, "") for key in (*links.LIVE, VERSION) if key not in own}
         items[OWN_LINK] = " ".join(own)
@@ -182,23 +185,30 @@ def uplink(nic: Items) -> Uplink | None:
     return device
 
 
+def is_untagged(nic: Items) -> bool:
+    """Return True if a NIC's Open vSwitch port passes only untagged frames, and is in no VLAN."""
+    return trunks.UNTAGGED in nic and trunks.lacks_vlans(nic)
+
+
 def tags(nic: Items) -> Tags | None:
     """Return the VLAN settings of a NIC's Open vSwitch port, or None if it is on another bridge."""
     if nic.get("BRIDGE_TYPE") != OPEN_VSWITCH:
         return None
     return Tags(
         vlan=drivers.ID.read(nic.get("VLAN_ID", ""), 0),
-        trunks=nic.get("VLAN_TAGGED_ID", ""),
+        trunks=_UNTAGGED_VLAN if is_untagged(nic) else nic.get("VLAN_TAGGED_ID", ""),
         inner=nic.get("CVLANS", ""),
         outer_type=nic.get("QINQ_TYPE", "802.1q"),
     )
 
 
-def first_tag(port: Tags) -> int:
-    """Return the VLAN ID with which libvirt creates an Open vSwitch port, or 0 to allow all VLANs.
+def first_tag(port: Tags) -> int | None:
+    """Return the VLAN with which libvirt creates an Open vSwitch port; None to allow all VLANs.
 
-    That is the port's own VLAN, or else the first one of its trunk. The host's agent sets the
-    complete tags afterwards.
+    That is the port's own VLAN, or else the first one of its trunk, where 0 stands for untagged
+    frames. The host's agent sets the complete tags afterwards.
     """
-    trunks = drivers.VLAN_LIST.read(port["trunks"], ())
-    return port["vlan"] or next((span.start for span in trunks), 0)
+    if port["trunks"] == _UNTAGGED_VLAN:
+        return port["vlan"]
+    spans = drivers.TRUNKS.read(port["trunks"], ())
+    return port["vlan"] or next((span.start for span in spans), None)

@@ -14,7 +14,7 @@ from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_groups, nic_links, nics, own_links
+from oned.resources.vms.network import nic_filters, nic_groups, nic_links, nics, own_links
 from oned.template.types import Integer
 
 Items = Mapping[str, str]
@@ -53,12 +53,10 @@ def own_items(network: Network | None, nic: Items, defaults: Items) -> dict[str,
     ``defaults`` is the VM's NIC_DEFAULT. Anybody may write that, so a bandwidth limit or a disabled
     spoofing filter that comes from there counts as inherited.
     """
-    items = checks.given(nic, without=(*_GENERATED, *BANDWIDTH_LIMITS))
+    items = checks.given(nic, without=(*_GENERATED, *BANDWIDTH_LIMITS, *FILTERS))
+    items |= nic_filters.own_items(nic, defaults)
     for key in nics.INHERITED:
         if network and items.get(key) == network.attribute(_range_id(nic), key):
-            del items[key]
-    for key in FILTERS:
-        if key in items and items[key] == defaults.get(key) and not checks.is_yes(items, key):
             del items[key]
     link = _link(network, nic)
     directions = nic.get(nic_links.OWN_LIMITS, "").split()

@@ -6,13 +6,11 @@ An *automatic* NIC has NETWORK_MODE = auto, and is *unconnected* until a network
 import re
 from collections.abc import Mapping, Sequence
 
-from oned.model.access.permissions import Right
-from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported
 from oned.model.common import checks, references
-from oned.resources.networks import bandwidth, definitions, gateways, leases, ranges
+from oned.resources.networks import bandwidth, definitions, gateways, leases, ranges, tenancy
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes
 from oned.resources.vms.attributes import requirements
@@ -20,13 +18,14 @@ from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.history import transitions
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_groups, nic_links, routers, security
+from oned.resources.vms.network import nic_filters, nic_groups, nic_links, routers, security
 from oned.template import Vector, types
 from oned.template.schema import misspelling_hint, nth
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 DERIVED = (
     *(*nic_links.DERIVED, *ranges.PORTS, "SHARED", "PCI_ID", nic_groups.OWN),
+    nic_filters.INHERITED,
     *("ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID"),
 )
 INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
@@ -218,7 +217,8 @@ def _nic(
         network = _network(draft, vm, nic)
     nic["NAME"] = _name(nic, number)
     nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
-    nic = security.inherited(draft.call, network, _leased(draft, network, vm, nic), given)
+    nic = nic_groups.resolved(draft.call, network, _leased(draft, network, vm, nic), given)
+    nic = nic_filters.inherited(draft.call, network, vm, nic, given)
     return nic_links.inherited(draft.call, network, nic, given)
 
 
@@ -249,7 +249,7 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
         raise action_error(refusal.text + hint, attribute="NETWORK_ID")
     oid = references.find_id(draft.call, Network.KIND, nic, vm.uid, advises=True)
     network = draft.edit(Network, oid)
-    draft.call.authorize(needs(Right.USE, network, Network.KIND))
+    tenancy.authorize_lease(draft.call, network)
     return network
 
 

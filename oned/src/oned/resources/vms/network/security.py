@@ -11,34 +11,17 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.networks import drivers, filtering, groups
 from oned.resources.networks.filtering import FILTERS, GROUPS, GROUPS_MAX, IP_FILTER, MAC_FILTER
-from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import SLAAC
 from oned.resources.secgroups import peers
 from oned.resources.secgroups.enforcement import IP_KEYS
 from oned.resources.secgroups.model import DEFAULT
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_groups
+from oned.resources.vms.network import nic_groups, nic_links
 from oned.template import types
 
 Items = Mapping[str, str]
 
 FILTER_NAME = types.Pattern(r"[\w.:-]{1,128}", "the name of a network filter of libvirt")
-
-
-def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
-    """Return a copy of a leased NIC with its network's security groups and spoofing filters added.
-
-    ``given`` is the NIC as the user wrote it, without NIC_DEFAULT. Only ``given`` can turn off a
-    filter of the network, because anybody may write NIC_DEFAULT.
-
-    Raises ``Failure`` if the caller may not use a group.
-    """
-    range_id = int(nic["AR_ID"])
-    items = nic_groups.resolved(call, network, nic, given)
-    for key, text in network.attributes(range_id, FILTERS).items():
-        if key not in given and types.BOOLEAN.read(text, False):
-            items[key] = "YES"
-    return items
 
 
 def check_alias(call: Call, alias: Items, parent: Items, given: Items) -> None:
@@ -157,6 +140,8 @@ def _port(vm: Vm, nic: Items) -> Port:
     if filtering.is_on_switch(nic):
         port["is_on_switch"] = True
         port["has_vlans"] = any(map(nic.get, drivers.VLAN_LISTS))
+        if nic_links.is_untagged(nic):
+            port["is_untagged"] = True
     return port
 
 

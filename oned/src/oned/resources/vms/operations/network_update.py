@@ -16,7 +16,7 @@ from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_groups, nic_links, nics
+from oned.resources.vms.network import nic_filters, nic_groups, nic_links, nics
 from oned.resources.vms.steps.teardown import UNPLACED
 from oned.resources.vms.storage import stored_files
 from oned.template import Vector
@@ -115,7 +115,8 @@ class UpdateNetwork(Operation):
         for index, device in enumerate(devices):
             if _is_on(device, self.network_id):
                 network = run.call.view(Network, self.network_id)
-                devices[index] = Vector(nic_links.updated(run.call, network, device, defaults))
+                relinked = nic_links.updated(run.call, network, device, defaults)
+                devices[index] = Vector(nic_filters.updated(run.call, network, run.vm, relinked))
         return devices
 
 

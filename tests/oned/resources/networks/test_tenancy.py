@@ -1,0 +1,102 @@
+"""A tenant's network is closed to other tenants, and so is its VLAN."""
+
+from contextlib import closing
+
+import pytest
+
+from oned.model.calls.failures import Failure
+from oned.model.tables import levels
+from oned.model.tables.levels import Level
+from oned.resources.networks import Network
+from oned.storage import bootstrap
+from tests.oned.resources.support.decisions import ALICE
+from tests.oned.resources.support.network_zone import NIC, Networks, parse
+from tests.oned.resources.support.storage_zone import BOB
+
+RANGE = "AR=[TYPE=IP4, IP=192.0.2.1, SIZE=9]"
+OWN = "VN_MAD=vxlan PHYDEV=eth0 AUTOMATIC_VLAN_ID=YES"
+
+
+class Tenants(Networks):
+    def offer(self, text):
+        oid = self.admin("vntemplate.allocate", parse(f"NAME=t {text}"))
+        self.admin("vntemplate.chmod", oid, -1, -1, -1, 1, -1, -1, 1, -1, -1)
+
+    def instantiate(self, caller, extra=""):
+        return self(caller, "one.vntemplate.instantiate", 0, "own", parse(extra))
+
+    def admits_bob(self):
+        """Return whether bob gets addresses of network 1. All ways must agree."""
+        ways = (
+            lambda: self.vm(NIC, BOB),
+            lambda: self(BOB, "one.vn.reserve", 1, parse("NAME=r SIZE=1")),
+            lambda: self(BOB, "one.vrouter.allocate", parse(f"NAME=r {NIC}")),
+        )
+        refusals = []
+        for way in ways:
+            try:
+                way()
+            except Failure as failure:
+                refusals.append("Not authorized to perform USE NET" in failure.text)
+        assert refusals in ([], [True] * len(ways))
+        return not refusals
+
+
+@pytest.fixture
+def zone():
+    with closing(Tenants()) as made:
+        made.admin("acl.addrule", "200000001", "4000400000000", "8", "400000000")  # CREATE VROUTER
+        yield made
+
+
+def test_an_instance_is_closed_until_its_owner_shares_it(zone):
+    zone.offer(OWN)
+    zone.instantiate(ALICE, RANGE)
+    assert not zone.admits_bob()
+    zone(ALICE, "one.vn.chmod", 1, -1, -1, -1, 1, -1, -1, -1, -1, -1)
+    assert zone.admits_bob()
+
+
+@pytest.mark.parametrize(
+    ("text", "owner", "is_open"),
+    [("", ALICE.uid, False), ("EXPLICIT_ACCESS=NO", ALICE.uid, True), ("", 1, True)],
+)
+def test_a_network_closes_when_a_tenant_gets_it(zone, text, owner, is_open):
+    zone.admin("vn.chown", zone.network(f"NAME=n {OWN} {RANGE} {text}"), owner, -1)
+    assert zone.admits_bob() == is_open
+
+
+def test_a_stored_network_closes_at_once_and_keeps_its_nics(zone):
+    zone.write(levels.reached(Level.MAINTENANCE))
+    zone.network(f"NAME=n {OWN} {RANGE}")
+    zone.vm(NIC, BOB)
+    with zone.draft() as draft:
+        draft.edit(Network, 1).uid = ALICE.uid
+    assert not zone.admits_bob()
+    zone.write(bootstrap.raised(zone, Level.SAFE_DEFAULTS).statements)
+    zone.migrate()
+    assert not zone.admits_bob()
+    zone.admin("vm.deploy", 0, 0, False, -1, "")
+    assert "boot" in zone.finish()
+
+
+@pytest.mark.parametrize(
+    ("text", "is_apart"),
+    [
+        (OWN, True),
+        ("VN_MAD=ovswitch BRIDGE=ovs0 AUTOMATIC_VLAN_ID=YES", True),
+        (f"{OWN} BRIDGE=br5", False),
+        ("VN_MAD=802.1Q PHYDEV=eth0 VLAN_ID=5", False),
+        ("VN_MAD=ovswitch BRIDGE=ovs0 VLAN_ID=5", False),
+        ("VN_MAD=ovswitch BRIDGE=ovs0 AUTOMATIC_VLAN_ID=YES VLAN_TAGGED_ID=100-110", False),
+        ("VN_MAD=ovswitch_vxlan PHYDEV=eth0 BRIDGE=ovs0 AUTOMATIC_OUTER_VLAN_ID=YES", False),
+    ],
+)
+def test_two_tenants_never_get_the_same_vlan(zone, text, is_apart):
+    zone.offer(text)
+    assert zone.instantiate(ALICE) == 1
+    if is_apart:
+        assert zone.instantiate(BOB) == 2
+    else:
+        with pytest.raises(Failure, match="connected to virtual network 1 of another user"):
+            zone.instantiate(BOB)
