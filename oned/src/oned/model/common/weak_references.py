@@ -21,33 +21,21 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.slices import QUERY, UNPARSED, Steps
 from oned.model.common import dangling, dependents, references
 from oned.model.common.dependents import Dependency
-from oned.model.pools import objects
+from oned.model.pools import objects, search
 from oned.model.pools.names import NAME_LENGTH_MAX
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import rows
 from oned.template import Vector
 from oned.template.xml import parse_stored
 
-# ruff: noqa: S608  # the names of tables are constants
-
 _VALUES_MAX = 1024
 """The most values of one attribute in one object that are checked."""
 _VECTORS_MAX = 32
 """The most vectors of one name that get a warning."""
 _GROUPS_MAX = 32
-_WINDOW = 32
-"""The objects that one query searches."""
 _ID = re.compile(r"(?<![-0-9])[0-9]{1,10}(?![0-9])")
 _LIST = re.compile(r"[-0-9, ]{1,400}")
 _MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {}) ORDER BY 1"
-_NEXT = (
-    "SELECT max(oid), sum(size) FROM (SELECT oid, length(CAST(body AS BLOB)) AS size FROM {}"
-    f" WHERE oid > ? ORDER BY oid LIMIT {_WINDOW})"
-)
-_HITS = (
-    "SELECT oid, uid, body FROM {} WHERE oid > ? AND oid <= ?"
-    " AND (instr(body, ?) OR instr(body, ?)) ORDER BY oid"
-)
 
 
 @dataclass(frozen=True)
@@ -180,26 +168,21 @@ def _find(kind: Kind, named: Collection[Reference], call: Call, target: PoolObje
 
     Changes during the search may be missed. That is harmless: they could as well come afterwards.
     """
-    table = kind.table
-    window, hits = (rows.loose(table, sql.format(table)) for sql in (_NEXT, _HITS))
     digits = str(target.oid)
     name = digits if all(isinstance(each, ById) for each in named) else target.name
 
-    def search(own: Call) -> Steps[list[int]]:
-        """Search ``_WINDOW`` objects with each query, and yield its cost and that of each hit."""
+    def steps(own: Call) -> Steps[list[int]]:
+        """Yield the cost of each query, and of examining each of its hits."""
         ids = []
-        after: Any = -1
-        while (extent := own.reader.rows(*window(after))[0])[0] is not None:
-            found: Any = own.reader.rows(*hits(after, extent[0], digits, name))
-            yield 2 * QUERY + int(extent[1] or 0) // UNPARSED
-            for oid, uid, body in found:
+        for size, hits in search.windows(own.reader, kind, digits, name):
+            yield 2 * QUERY + size // UNPARSED
+            for oid, uid, body in hits:
                 if any(each.names(own, kind, body, uid, target) for each in named):
                     ids.append(oid)
                 yield QUERY + len(body) // 4
-            after = extent[0]
         return [oid for oid in ids if (kind, oid) != (target.KIND, target.oid)]
 
-    return call.sliced(("naming", table, target.KIND.type, target.oid, name), search)
+    return call.sliced(("naming", kind.table, target.KIND.type, target.oid, name), steps)
 
 
 def _dangling(kind: Kind, named: Collection[Reference], call: Call, body: str) -> Iterator[str]:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import NamedTuple, Protocol
 
+from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
@@ -111,7 +112,7 @@ def _reason_to_keep(call: Call, image: Image, deleted: Stored) -> str:
         return f"It has another owner than the template. {advice}"
     others = []
     for dependency, ids in dependents.find(call, image):
-        is_template = dependency.model is type(deleted)
+        is_template = dependency.model.KIND.type is ObjectType.TEMPLATE
         if rest := [oid for oid in ids if not (is_template and oid == deleted.oid)]:
             others.append(dependents.Use(dependency, rest))
     return f"It is used by {dependents.describe(call, others)}. {advice}" if others else ""
