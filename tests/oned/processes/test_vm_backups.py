@@ -86,7 +86,7 @@ def test_vms_are_backed_up_and_restored(zone, typed):
     typed("onebackupjob create --name all --vms all -d vault")
     typed("onebackupjob backup all")
     zone.kill(zone.leader())
-    zone.leader()
+    one = zone.client(zone.leader())
     until(lambda: one.backupjob.info(1).UPDATED_VMS.ID, [0, 1, 2])
     assert [len(one.vm.info(it).BACKUPS.BACKUP_IDS.ID) for it in (1, 2)] == [3, 2]
 

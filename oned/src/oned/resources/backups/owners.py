@@ -111,14 +111,14 @@ def without_former_texts(call: Call, backup: Image, saved: Saved, vm_id: int) ->
     if vm is None or not call.may(needs(Right.MANAGE, vm, Vm.KIND, lock=False)):
         vm = Vm(name="", stime=0, uid=saved.uid)
         for name, item in (("GRAPHICS", "TYPE"), ("CONTEXT", "NETWORK")):
-            if value := (saved.spec.vector(name) or {}).get(item):
+            if value := (saved.spec.vector(name) or Vector()).get(item):
                 vm.spec.set(name, Vector({item: value}))
     spec = Template.stored(it for it in saved.spec if it.name not in _WRITTEN)
     for name in _WRITTEN:
         for vector in vm.spec.vectors(name):
             spec.add(name, vector)
     if system := spec.vector("OS"):
-        command = (vm.spec.vector("OS") or {}).get("KERNEL_CMD", "")
+        command = (vm.spec.vector("OS") or Vector()).get("KERNEL_CMD", "")
         spec.set("OS", Vector(checks.given({**system, "KERNEL_CMD": command})))
     call.warn(
         "The backup is from a former owner, whose attributes, context and passwords are left out."

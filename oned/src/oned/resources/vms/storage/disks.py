@@ -254,7 +254,7 @@ def _disk(
 
 def _has_increments(vm: Vm) -> bool:
     """Return True if the VM has incremental backups, or is being created with that mode."""
-    mode = (vm.template.vector("BACKUP_CONFIG") or {}).get("MODE", "")
+    mode = (vm.template.vector("BACKUP_CONFIG") or Vector()).get("MODE", "")
     return vm.backups.is_incremental or vm.backups.chain >= 0 or mode.upper() == "INCREMENT"
 
 
