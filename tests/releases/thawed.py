@@ -33,6 +33,12 @@ CHANGED = {
         # A session with a token cannot read its user's other tokens.
         r"^alice:\w{6} user.info .*/LOGIN_TOKEN\S*/TOKEN: '(\w{7})\w+' is now '\1\*+'",
     ],
+    "0.7": [
+        # Backup settings that nobody has chosen, or that a job has copied into its VM, are removed.
+        r"/BACKUP_VOLATILE: 'NO' is now ('YES'|None)",
+        r"/BACKUPJOB\S*/TEMPLATE/FS_FREEZE: 'NONE' is now None",
+        r"/BACKUP_CONFIG/KEEP_LAST: '2' is now None",
+    ],
 }
 """The intended differences from the answers of a release and all earlier ones."""
 

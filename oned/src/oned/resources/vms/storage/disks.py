@@ -19,7 +19,7 @@ from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import forgotten_guests, new_images
-from oned.template import Template
+from oned.template import Template, Vector
 from oned.template.schema import misspelling_hint, nth
 from oned.template.types import bare
 
