@@ -7,7 +7,7 @@ from proof.sim import faults
 from proof.sim.cloud import lvm
 from proof.sim.cloud.declarations import BOOT_FAILURES
 from proof.sim.cloud.domain import Domain
-from proof.sim.cloud.hypervisor import HOME, Hypervisor
+from proof.sim.cloud.hypervisor import HOME, NEVER_SECONDS, Hypervisor
 from proof.sim.cloud.storage import STORAGE_HOST
 from proof.sim.cloud.world import HYPERVISORS, CloudWorld
 from proof.sim.trial import Begin, Stop, Trial
@@ -187,7 +187,7 @@ OF_HOSTS: dict[str, HostFault] = {
     "journal-lost": lose_journal,
     "libvirt-down": _libvirt_down,
     "guest-stops": _guest_stops,
-    "guest-ignores-shutdown": _health("shutdown_seconds", 1000.0),
+    "guest-ignores-shutdown": _health("shutdown_seconds", NEVER_SECONDS),
     "foreign-directory": _foreign_directory,
     "slow-copies": _health("copy_seconds", 3.0),
     "slow-starts": _health("start_seconds", 2.0),

@@ -22,6 +22,8 @@ CORES = 4
 MEMORY_KB = 4 << 20
 USED_MEMORY_KB = 3_141_592
 """A sample in each report, which can be recognized wherever it ends up."""
+NEVER_SECONDS = 1000.0
+"""A guest that takes so long to shut down ignores the power button."""
 
 
 @dataclass(slots=True)
@@ -276,6 +278,8 @@ class Hypervisor:
         elif signal == "shutdown":
             if uuid in self.halted:
                 raise Failed("Requested operation is not valid: domain is not running")
+            if self.health.shutdown_seconds >= NEVER_SECONDS:
+                self.observer.failed()
             self.loop.call_later(self.health.shutdown_seconds, self.stop, domain)
         else:
             self.events.append((signal, domain.name))
