@@ -325,7 +325,7 @@ def test_context_files_groups_and_schedules_follow_their_vm(imported, cloud):
 
 
 def test_a_series_gets_the_time_zone_of_the_import(imported, cloud, monkeypatch):
-    monkeypatch.setattr("oned.base.time_zones.of_this_process", lambda: "Asia/Tokyo")
+    monkeypatch.setattr("oned.base.own_time_zone.name", lambda: "Asia/Tokyo")
     scheduled(cloud, "VM", 0, "reboot", REPEAT=0, DAYS=1)
     zone = imported(cloud)
     assert zone.texts("vm", 0, "TEMPLATE/SCHED_ACTION/TIME_ZONE") == ["Asia/Tokyo"]

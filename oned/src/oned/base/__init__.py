@@ -3,7 +3,8 @@
 - ``errors`` has the exception tree, and ``constants`` the numbers that the protocol fixes
 - ``background`` supervises every background task
 - ``clock_and_rng`` has the clocks and random numbers, and ``clock_offsets`` how clocks differ
-- ``time_zones`` converts between Unix time and the local time of a named zone
+- ``time_zones`` converts between Unix time and the local time of a named zone, and
+  ``own_time_zone`` names that of this process
 - ``textfiles`` decodes the files that people write, and ``printable`` escapes text for terminals
 - ``private`` keeps files private to the server's user
 - ``advice`` chooses the wording that fits a pod, a package or a local zone

@@ -3,11 +3,8 @@
 A *local time* is a reading of a wall clock, counted in seconds like Unix time.
 """
 
-import os
-import time
 from datetime import UTC, datetime
 from functools import cache
-from pathlib import Path
 lazy from importlib.resources import files
 lazy from zoneinfo import ZoneInfo
 
@@ -46,24 +43,3 @@ def next_local(name: str, time_of_day: str, earliest: int) -> int:
     seconds = sum(int(part) * 60 ** (2 - at) for at, part in enumerate(time_of_day.split(":")))
     local = to_local(name, earliest) // DAY * DAY + seconds
     return local if to_instant(name, local) >= earliest else local + DAY
-
-
-def of_this_process() -> str:
-    """Return the name of the zone that ``TZ`` or /etc/localtime sets.
-
-    If they give no name, return a zone whose offsets are the same throughout the coming year.
-
-    Raises:
-        ValueError: there is no such zone.
-    """
-    now = int(time.time())
-    offsets = {at: time.localtime(at).tm_gmtoff for at in range(now, now + 366 * DAY, DAY)}
-    setting = os.environ.get("TZ", "/etc/localtime").removeprefix(":")
-    if setting.startswith("/"):
-        setting = str(Path(setting).resolve()).rpartition("/zoneinfo/")[2]
-    if not any(offsets.values()):
-        return DEFAULT
-    for name in sorted(names(), key=lambda it: (it != setting, not it.startswith("Etc/"), it)):
-        if name == setting or all(to_local(name, at) - at == by for at, by in offsets.items()):
-            return name
-    raise ValueError("The local time zone is unknown. Set TZ to a name such as Europe/Madrid.")

@@ -3,11 +3,10 @@
 See ``oned.api.shown_parts`` for the terms. A page returns them in a form's ``seen``.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 
 from oned.api import shown_parts
 from oned.api.shown_parts import Owner
-from oned.console.forms.base import ApiCall
 from oned.console.viewer import Viewer
 from oned.model.tables.levels import Level
 
@@ -23,15 +22,20 @@ def describe(viewer: Viewer, owners: Iterable[Owner]) -> dict[str, str]:
     return {_name(owner): " ".join(shown_parts.of(call, owner).values()) for owner in owners}
 
 
-def check(viewer: Viewer, wanted: ApiCall, seen: Mapping[str, str]) -> str:
-    """Raise ``Failure`` if a call names a part that the user has not seen.
+def check(
+    viewer: Viewer,
+    name: str,
+    parameters: Sequence[str | int | tuple[int, ...]],
+    seen: Mapping[str, str],
+) -> str:
+    """Raise ``Failure`` if a call of the method ``name`` names a part that is not in ``seen``.
 
     Returns the fingerprint for the leader to check. It is "" if the call names no part, or the
     leader may be of a release that does not know it.
     """
-    method = viewer.api.registry.get(wanted.method)
+    method = viewer.api.registry.get(name)
     call = viewer.call()
-    parts = shown_parts.named(call, method, method.bind(wanted.parameters))
+    parts = shown_parts.named(call, method, method.bind(parameters))
     for owner, fingerprint in parts:
         if fingerprint not in seen.get(_name(owner), fingerprint):
             raise shown_parts.changed()

@@ -91,7 +91,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         shown["warning"] = form.warning()
         shown["notes"] = form.notes()
         call = form.call()
-        seen_parts.check(viewer, call, filled.seen)
+        seen_parts.check(viewer, call.method, call.parameters, filled.seen)
         verdict = await dry_runs.decide(viewer, call) if form.REHEARSES else dry_runs.Verdict()
         shown["notes"] += map(wording.sentence, verdict.warnings)
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
@@ -265,6 +265,6 @@ async def _checked_call(form: Form, submit: Submit, *, is_current: bool) -> tupl
             raise Refused(name, "Fill in this field")
     try:
         call = form.call()
-        return call, seen_parts.check(form.viewer, call, submit.seen)
+        return call, seen_parts.check(form.viewer, call.method, call.parameters, submit.seen)
     except TemplateError as error:
         raise failures.from_template(error) from None

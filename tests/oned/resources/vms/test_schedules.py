@@ -237,7 +237,7 @@ def test_a_templates_action_keeps_the_group_of_the_token(zone):
 
 def test_a_time_in_the_past_is_refused(zone):
     past = f"ACTION=terminate, TIME={NOW - 60}"
-    with pytest.raises(Failure, match="22:12:20 UTC has passed"):
+    with pytest.raises(Failure, match="has passed"):
         zone.add(past)
     with pytest.raises(Failure, match="has passed"):
         zone.create(f"{SMALL}SCHED_ACTION=[{past}]")

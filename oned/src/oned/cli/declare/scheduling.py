@@ -8,7 +8,7 @@ from datetime import date, datetime, timedelta
 from functools import partial
 
 from oned.cli.declare.parameters import Composed, Given, Option, Scalar, template_text
-lazy from oned.base import time_zones
+lazy from oned.base import own_time_zone
 
 REPEATS = (
     Option("", "--weekly", "days", "Repeat on these days of the week, such as 1,5; 0 is Sunday"),
@@ -113,7 +113,7 @@ def _compose(action: str, arguments: str, given: Given) -> str:
     if repeats:
         items["REPEAT"], items["DAYS"] = repeats[0]
         items["END_TYPE"], items["END_VALUE"] = given.get("--end", ("0", "-1"))
-        items["TIME_ZONE"] = time_zones.of_this_process()
+        items["TIME_ZONE"] = own_time_zone.name()
         if time_of_day:
             items["TIME_OF_DAY"] = time_of_day
     return template_text(("SCHED_ACTION", items))

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from contextlib import suppress
 
-from oned.base import time_zones
+from oned.base import own_time_zone, time_zones
 from oned.importing import bodies
 from oned.importing.findings import Severity
 from oned.importing.workspace import Workspace
@@ -32,7 +32,7 @@ def read(space: Workspace) -> Actions:
     by_parent = defaultdict(list)
     zone = time_zones.DEFAULT
     with suppress(ValueError):
-        zone = time_zones.of_this_process()
+        zone = own_time_zone.name()
     for oid, body in space.staging.rows("schedaction_pool"):
         space.counts[_KIND] += 1
         with space.reading(_KIND, oid):

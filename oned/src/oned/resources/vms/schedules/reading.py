@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Mapping
-from datetime import UTC, datetime
 
 from oned.base import time_zones
 from oned.base.time_zones import DAY
@@ -100,11 +99,7 @@ def read(
             f"TIME must be after the action's last run, at {new.done}", attribute="TIME"
         )
     if new.is_pending and _becomes_overdue(old, new, now):
-        raise internal_error(
-            f"The time {datetime.fromtimestamp(new.time, UTC):%F %T} UTC has passed."
-            " Give a later TIME, or +0 for now",
-            attribute="TIME",
-        )
+        raise internal_error("The scheduled time has passed. Give a later one", attribute="TIME")
     return new
 
 
