@@ -64,8 +64,7 @@ class Tenant:
         text = f"{driver}\nPHYDEV = eth0\n"
         network = cloud.ensure("vn", name, f"{text}AR = [TYPE=IP4, IP={first_ip}, SIZE=9]", -1)
         group = cloud.call("secgroup.allocate", f"NAME = {name}\n{RULES.format(network)}")
-        filters = "FILTER_IP_SPOOFING = YES FILTER_MAC_SPOOFING = YES"
-        cloud.call("vn.update", network, f"SECURITY_GROUPS = {group} {filters}", 1)
+        cloud.call("vn.update", network, f"SECURITY_GROUPS = {group}", 1)
         cloud.call("vn.chown", network, user, -1)
         template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
         script = f'CONTEXT = [START_SCRIPT_BASE64 = "{encoded(RUNNER)}", '

@@ -168,6 +168,26 @@ def test_a_guests_own_vlans_are_filtered(lan: Switch, columns: str, peer_columns
         assert receives(guest, text, is_expected=passes) == passes
 
 
+def test_a_port_without_vlans_passes_only_untagged_frames(lan: Switch) -> None:
+    """The peer is a trunk, as an uplink is. The switch would strip a priority tag (VLAN 0)."""
+    lan.vsctl(f"set Port {switch_port(TAP)} tag=[] trunks=[0] vlan_mode=trunk")
+    lan.vsctl("set Port peer tag=[] trunks=[] vlan_mode=trunk")
+    lan.ports[TAP]["is_untagged"] = True
+    lan.load(f"{OUT}ALL", f"{IN}ALL", checks_sources=False)
+    wires = {GUEST: lan.wire(lan.guest), PEER: lan.wire(lan.peer)}
+    for sender, receiver, vlans in (
+        (GUEST, PEER, ()),
+        (GUEST, PEER, (7,)),
+        (GUEST, PEER, (0, 7)),
+        (PEER, GUEST, ()),
+        (PEER, GUEST, (7,)),
+    ):
+        text = f"from {sender} in {vlans}".encode()
+        packet = datagram(lan.ip(sender), lan.ip(receiver), 1, text)
+        wires[sender].send(frame(mac(receiver), mac(sender), 0x0800, packet, *vlans))
+        assert receives(wires[receiver], text, is_expected=not vlans) == (not vlans), text
+
+
 def test_a_broadcast_reaches_each_of_many_guests_that_allows_it(lan: Switch) -> None:
     """The kernel can put off only ten actions for a packet."""
     taps = {number: f"one-{number}-0" for number in range(10, 26)}

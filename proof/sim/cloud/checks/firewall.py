@@ -37,7 +37,7 @@ def unfinished(evidence: Evidence) -> Findings:
                 yield _CURRENT, f"{vm} has the groups {port['groups']}"
             aliases = {it["IP"] for it in vm.aliases if it["PARENT_ID"] == nic["NIC_ID"]}
             ips = {ip for ip in port["ips"] if "." in ip}
-            if "FILTER_IP_SPOOFING" in nic and ips != {nic["IP"], *aliases}:
+            if nic.get("FILTER_IP_SPOOFING") == "YES" and ips != {nic["IP"], *aliases}:
                 yield _CURRENT, f"{vm} may use {port['ips']}"
 
 
