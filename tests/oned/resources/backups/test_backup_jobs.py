@@ -8,6 +8,7 @@ import pytest
 from oned.config.settings import BackupSettings
 from oned.model.access.callers import Caller
 from oned.model.calls.failures import Failure
+from oned.model.tables import levels
 from oned.resources.backups.job_runs import members, schedules
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups import moves
@@ -516,3 +517,17 @@ def test_a_job_backs_up_its_vm_that_names_a_deleted_job(zone):
     zone.do("backup", job)
     assert zone.rounds() == [[0]]
     assert zone.lists(job) == {"UPDATED": [0]}
+
+
+def test_a_held_level_stores_nothing_new(zone):
+    zone.write(levels.reached(levels.Level.MAINTENANCE))
+    with pytest.raises(Failure, match="BACKUP_VMS = ALL"):
+        zone.job("ALL")
+    zone.do("backup", zone.job("0", "MODE=INCREMENT KEEP_LAST=1"))
+    with pytest.raises(Failure, match="while that of a job waits"):
+        zone.back_up()
+    zone.rounds(), zone.do("backup", 0), zone.rounds(), zone.back_up()
+    assert zone.chains() == [[1], []]
+    assert not any("spared" in work for work in zone.works)
+    for image in zone.backups():
+        assert zone.shown("TEMPLATE/BACKUP_MADE_BY|TEMPLATE/BACKUP_LABEL", "image", image) == []

@@ -235,3 +235,15 @@ def test_a_vm_from_a_record_does_not_bring_its_later_checkpoint(zone):
 def test_backups_on_a_host_are_no_orphans(zone):
     zone.decide(reports.record, 0, REPORT | {"directories": ["0/9", f"{VAULT}/9", "777/9"]})
     assert zone.shown("TEMPLATE/ORPHANS", "host") == ["0/9, 777/9"]
+
+
+def test_the_merge_of_an_ended_chain_is_found_and_stays_out_of_the_new_one(zone):
+    zone.configure("KEEP_LAST=4")
+    zone.back_up(), zone.back_up()
+    saved = zone.save()
+    zone.back_up(reset=True), zone.back_up()
+    before = zone.listed()
+    assert zone.chains() == [[2, 3], [0, 1]]
+    zone.restore(saved)
+    zone.survey(), zone.reclaim()
+    assert zone.listed() == before
