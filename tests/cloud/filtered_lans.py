@@ -126,6 +126,7 @@ class Lan:
             port["ips"] = [self.ip(GUEST), self.ip(ALIAS)] * checks_sources
         networks = {"7": [[self.ip(PEER)] * 2, [self.ip(0), self.ip(PEER)]], "8": []}
         ruleset = Ruleset(ports=self.ports, groups=groups, networks=networks)
+        ruleset["peers"] = {"0_1": [mac(PEER), mac(HOST)], "0_2": [mac(STOLEN)], "0_3": []}
         zones = {"br0": 1, "br1": 2}
         self.host.call(lambda: asyncio.run(self.filter().load(deepcopy(ruleset), zones, None)))
 

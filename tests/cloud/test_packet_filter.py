@@ -20,6 +20,7 @@ from tests.cloud.filtered_lans import (
     PATIENCE,
     PEER,
     STOLEN,
+    TAP,
     TWIN,
     Lan,
     OldLan,
@@ -66,6 +67,16 @@ def test_only_allowed_ports_and_their_replies_pass(lan: Lan, remote: int, direct
         check(server, client, passes=True, size=size)
     check(lan.bind(caller), lan.bind(callee, 91), passes=False, size=5000)
     check(lan.bind(callee, 80), lan.bind(caller, 80), passes=False)
+
+
+def test_only_peers_are_let_in_without_a_rule(lan: Lan) -> None:
+    for port, (key, passes) in enumerate((("0_2", False), ("0_1", True), ("0_3", False)), 1):
+        lan.ports[TAP]["peers"] = key
+        lan.load()
+        client, server = lan.bind(PEER), lan.bind(GUEST, port)
+        check(client, server, passes=passes, size=5000)
+        check(server, client, passes=passes)
+        check(lan.bind(HOST), server, passes=False)
 
 
 def test_the_remote_side(lan: Lan) -> None:

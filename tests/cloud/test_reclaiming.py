@@ -50,6 +50,7 @@ def test_a_guest_keeps_its_traffic_and_its_filter_until_it_is_reclaimed(
     network = cloud.find("vn", NAME)
     assert network is not None
     cloud.call("vn.update", network, "VN_MAD = fw", 1)
+    cloud.call("secgroup.update", 0, "RULE = [RULE_TYPE = INBOUND, PROTOCOL = ALL]", 1)
     linux = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
     changed = Guest.boot(cloud, zone, linux)
     address = cloud.address(changed.vm)

@@ -162,7 +162,8 @@ async def test_a_new_owner_sees_and_replaces_the_former_key(admin, alice, bob, o
 
 @pytest.mark.usefixtures("bob")
 async def test_a_template_and_its_vm_admit_the_union_of_their_groups(admin, one):
-    nics = f"{nic('100,101')} {nic('')} {nic(SSH, 1)} NIC=[NETWORK_ID=0, SECURITY_GROUPS=100]"
+    await one("vn.update", 1, "BRIDGE_FILTERING=NO", 1)
+    nics = f"{nic('100,101')} {nic('')} {nic(0, 1)} NIC=[NETWORK_ID=0, SECURITY_GROUPS=100]"
     oid = await template(one, nics)
     for form, values in (("vm-create", {}), ("template-share", {"USERS": "group"})):
         (result,) = (await describe(admin, form, oid, **values))["results"]
@@ -170,7 +171,7 @@ async def test_a_template_and_its_vm_admit_the_union_of_their_groups(admin, one)
             (["TCP 22 from anywhere", "TCP 80 from anywhere"], False),
             (["Nothing"], False),
             (["All traffic: this network ignores security groups"], True),
-            (["All traffic from anywhere"], True),
+            (["TCP 22 from anywhere"], False),
         ]
 
 
@@ -192,7 +193,13 @@ async def test_a_result_tells_nothing_about_hidden_objects(bob, one):
         ([SSH], "TCP 22 from anywhere"),
         (["0", SSH, "100,101"], "TCP 22 from anywhere"),
         ([SSH, WEB], "Nothing"),
-        (["0"], "All traffic from anywhere"),
+        (
+            ["0"],
+            (
+                "TCP 22 from anywhere, ICMP type 8 from anywhere, ICMPv6 type 128 from anywhere,"
+                " All traffic from the VMs of its own group on this network"
+            ),
+        ),
     ],
 )
 async def test_a_new_nic_opens_nothing_by_default(alice, one, database, present, admits):
@@ -204,9 +211,11 @@ async def test_a_new_nic_opens_nothing_by_default(alice, one, database, present,
     for answers, expected in (({}, admits), ({"SECURITY_GROUP": WEB}, "TCP 80 from anywhere")):
         preview = await describe(alice, "vm-nic-attach", vm, NETWORK_ID="0", **answers)
         assert preview.get("refusal") is None
-        assert (preview["results"][0]["nics"][-1]["admits"], preview["warning"]) == ([expected], "")
+        admitted = ", ".join(preview["results"][0]["nics"][-1]["admits"])
+        assert (admitted, preview["warning"]) == (expected, "")
+    await one("vn.update", 1, "BRIDGE_FILTERING=NO", 1)
     preview = await describe(alice, "vm-nic-attach", vm, NETWORK_ID="1")
-    assert ("will be open" in preview["warning"]) == (present != ["0"])
+    assert bool(preview.get("refusal") or preview["warning"]) == (present != ["0"])
 
 
 async def test_a_choice_names_the_owners_of_namesakes(admin, bob, one):

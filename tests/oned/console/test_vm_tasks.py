@@ -121,11 +121,12 @@ async def test_the_chosen_group_is_the_only_one_of_every_nic(alice, one, nics):
 
 @pytest.mark.parametrize(
     ("nic", "words"),
-    [("NETWORK_ID=1", "the VM will be open"), ("NETWORK_MODE=auto", "has no effect if")],
+    [("NETWORK_ID=1", "does not enforce security"), ("NETWORK_MODE=auto", "cannot start if")],
 )
-async def test_a_group_on_a_network_that_ignores_it_is_warned_of(alice, one, nic, words):
+async def test_a_group_that_may_not_be_enforced_is_pointed_out(alice, one, nic, words):
+    await one("vn.update", 1, "BRIDGE_FILTERING=NO", 1)
     oid = await template(one, f"NIC=[{nic}]")
-    assert words in (await describe(alice, "vm-create", oid, SECURITY_GROUP=SSH))["warning"]
+    assert words in str(await describe(alice, "vm-create", oid, SECURITY_GROUP=SSH))
     assert not (await describe(alice, "vm-create", oid))["warning"]
 
 

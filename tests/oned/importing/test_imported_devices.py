@@ -25,6 +25,7 @@ RECORDED = Path(__file__).parent / "recorded"
 BOOKKEEPING = {
     "NETWORK_VERSION",
     "OWN_LIMITS",
+    "OWN_SECURITY_GROUPS",
     "OWN_LINK",
     "VROUTER_AR_ID",
     "VROUTER_NIC_ID",
@@ -83,6 +84,10 @@ def test_a_cloud_of_6_10_answers_as_recorded_after_each_network_is_updated(impor
         zone.call("vn.update", network, TemplateArgument.parse(shown), 0)
         update(zone, "OUTBOUND_AVG_BW = 123", network=network)
     zone.check()
+    assert zone.texts("secgroup", 0, "TEMPLATE/FORMER_DEFAULTS") == ["OPEN"]
+    kept = str([zone.texts("vn", oid, "TEMPLATE/FORMER_DEFAULTS") for oid in range(11)])
+    assert "DEFAULT_JOINS" in kept
+    assert "UNFILTERED" in kept
     differences = []
     for subject, answers in recorded["devices"].items():
         noun, oid = subject.lower().split()

@@ -127,7 +127,7 @@ class NetworkSpec(MemberSpec):
     """All its address ranges. Any other is removed once it has no leases."""
 
     security_groups: References | None = None
-    """All security groups of new NICs. A new network has default, which allows everything."""
+    """The security groups of its NICs. Unset: default, which lets in SSH, ping and own VMs."""
 
 
 class OneNetwork(Fixture[NetworkSpec]):

@@ -144,7 +144,7 @@ CHANGES = [
     ("vm.updatenic 0 0 NIC=[INBOUND_AVG_BW=5] 1", "vm.info 0", "//NIC/INBOUND_AVG_BW", "5"),
     (_PCI, "vm.info 1", "TEMPLATE/PCI/VENDOR", "10de"),
     (f"{_PCI}; vm.detachpci 1 0", "vm.info 1", "count(TEMPLATE/PCI)", "0"),
-    (f"{_GROUP}; vm.attachsg 0 0 100", "vm.info 0", "//NIC/SECURITY_GROUPS", "0,100"),
+    (f"{_GROUP}; vm.attachsg 0 0 100", "vm.info 0", "//NIC/SECURITY_GROUPS", "100"),
     ("vm.detachsg 0 0 0", "vm.info 0", "//NIC[NIC_ID=0]/SECURITY_GROUPS", ""),
     (_EXEC, "vm.info 0", _STATUS, "EXECUTING"),
     (f"{_EXEC}; vm.cancelexec 0", "vm.info 0", _STATUS, "CANCELLED"),

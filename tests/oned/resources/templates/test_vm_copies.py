@@ -83,7 +83,7 @@ def nics(vm, name="NIC"):
 
 @pytest.mark.parametrize(
     ("changes", "groups"),
-    [("attach detach", "100"), ("attach", "0,100"), ("detach", None), ("", "0")],
+    [("attach detach", "100"), ("attach", "100"), ("detach", None), ("", "0")],
 )
 def test_a_copy_has_exactly_the_security_groups(zone, copy, changes, groups):
     zone.launch(f"{DISK} {NIC}")
@@ -264,7 +264,7 @@ def test_opennebulas_client_saves_an_attached_group_but_not_the_uuid(zone):
     zone(ALICE, "one.vm.attachsg", 0, 0, SSH)
     zone.admin("vm.attachsg", 0, 0, zone.admin("secgroup.allocate", text("NAME=private")))
     made = zone.instantiate(saved_by_ruby(zone))
-    assert made.spec.vector("NIC")["SECURITY_GROUPS"] == f"0,{SSH}"
+    assert made.spec.vector("NIC")["SECURITY_GROUPS"] == f"{SSH}"
     assert made.spec.vector("OS")["ARCH"] == "x86_64"
 
 
@@ -274,7 +274,7 @@ def test_opennebulas_client_saves_the_groups_of_the_template(zone):
 
 
 def test_a_copy_starts_without_a_group_that_its_user_may_not_use(zone, copy):
-    zone.launch(f"{DISK} {NIC}")
+    zone.launch(f"{DISK} NIC=[NETWORK_ID=1, SECURITY_GROUPS=0]")
     zone.admin("vm.attachsg", 0, 0, zone.admin("secgroup.allocate", text("NAME=private")))
     assert copy().spec.vector("NIC")["SECURITY_GROUPS"] == "0"
     assert f"lacks security group {SSH + 1}" in zone.template(1).get("TEMPLATE_WARNING")
@@ -308,9 +308,10 @@ def test_imitating_that_client_lifts_no_guard(zone, item):
 
 
 def test_groups_and_filters_of_an_alias_are_reported_as_without_effect(zone):
-    alias = f"NIC_ALIAS=[NETWORK_ID=1, PARENT=NIC0, SECURITY_GROUPS={SSH}]"
-    zone.launch(f"{DISK} {NIC} NIC_ALIAS=[NETWORK_ID=1, PARENT=NIC0]")
+    alias = "NIC_ALIAS=[NETWORK_ID=1, PARENT=NIC0]"
+    zone.launch(f"{DISK} {NIC} {alias}")
     assert not zone.shown(".//TEMPLATE_WARNING")
+    zone.admin("vn.update", 1, text(f"SECURITY_GROUPS={SSH}"), 1)
     zone.complete("attachnic", alias)
     assert "SECURITY_GROUPS 100 of alias 2 do not apply" in zone.shown(".//TEMPLATE_WARNING")[0]
     zone.admin("vn.update", 0, TemplateArgument.parse("FILTER_MAC_SPOOFING=NO"), 1)

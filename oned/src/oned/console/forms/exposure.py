@@ -162,7 +162,7 @@ def ignored_groups(vm: Vm, stored: Vm | None) -> str:
         if not is_chosen or (nic.get("NIC_ID"), nic.get(GROUPS)) in former:
             continue
         if "VN_MAD" not in nic:
-            return "The group has no effect if the VM gets a network that does not filter traffic."
+            return "The VM cannot start if it gets a network that does not filter traffic."
         if not filtering.is_filtered(nic):
             network = nic.get("NETWORK", "of this NIC")
             return f"The network {network} ignores security groups, so the VM will be open."

@@ -39,7 +39,7 @@ _START = subnets.Start()
 _COUNT = types.Integer(1)
 _DNS = Field("DNS", "DNS servers", declared(NETWORK, "DNS"))
 _DRIVERS = {
-    "fw": "Linux bridge with security groups",
+    "fw": "Linux bridge, always filtered",
     "bridge": "Linux bridge",
     "802.1Q": "VLAN",
     "vxlan": "VXLAN",

@@ -15,14 +15,14 @@ from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
 from oned.model.calls import access, wording
 from oned.model.calls.call import Call
-from oned.model.common import dependents
+from oned.model.common import checks, dependents
 from oned.model.pools.objects import MODELS, Kind
 from oned.model.tables import orders
 from oned.resources.datastores.model import Datastore
 from oned.resources.images import uploads
 from oned.resources.images.model import Image
 from oned.resources.markets.model import App
-from oned.resources.secgroups.model import MEMBERS, SecurityGroup
+from oned.resources.secgroups.model import MEMBERS, OWN_GROUP, SecurityGroup
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 from oned.template import Template
@@ -168,7 +168,11 @@ class SecurityGroupView(ObjectView):
         group = self.viewer.security_group(self.query.id)
         rules = [summaries.rule_row(it) for it in template_of(group).vectors("RULE")]
         Names(self.viewer).add(rules, network_id="vnet")
-        return summaries.secgroup_row(group) | sharing(group) | {"rules": rules}
+        return (
+            summaries.secgroup_row(group)
+            | sharing(group)
+            | {"rules": rules, "admits_own_group": checks.is_yes(template_of(group), OWN_GROUP)}
+        )
 
 
 class VmTemplateView(ObjectView):

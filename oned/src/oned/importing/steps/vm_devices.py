@@ -14,6 +14,7 @@ from oned.model.common import checks
 from oned.resources.datastores import backends
 from oned.resources.networks import filtering, links, trunks
 from oned.resources.networks.model import Network
+from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms import attributes, domain
 from oned.resources.vms.adoption import imported
@@ -68,7 +69,8 @@ def derive_nics(space: Workspace, vm: Vm) -> None:
                 space.note(vm, f"{name} {nic['NIC_ID']} {problem}", action)
         if devices != stored:
             bodies.replace(vm.spec, name, devices)
-    nic_groups.store(vm, nic_groups.recognize(space.draft().call, vm, space.held(Network)))
+    networks, groups = space.held(Network), space.held(SecurityGroup)
+    nic_groups.store(vm, nic_groups.recognize(vm, networks, groups.get))
 
 
 def _link(space: Workspace, nic: Items) -> Items:

@@ -38,7 +38,9 @@ export const secgroup = {
       card("Rules",
         main.may_manage && button("Add rule", "secgroup-rule", { style: "small.corner" }),
         h("p.muted", "An interface passes what any rule of any of its groups allows. A change applies to running VMs too."),
-        main.rules.length ? wholeTable(page, "rules", columns, main.rules) : h("p", "None, so this group allows nothing.")),
+        main.admits_own_group && h("p", "It also lets in everything from the VMs that have the same network, and belong to the same group of users."),
+        main.rules.length > 0 && !main.outbound && h("p", "No rule is outbound, so a VM that has only this group can only answer."),
+        main.rules.length ? wholeTable(page, "rules", columns, main.rules) : h("p", main.admits_own_group ? "It has no rules." : "None, so this group allows nothing.")),
     ];
   },
 };

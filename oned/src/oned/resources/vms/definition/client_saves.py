@@ -13,7 +13,7 @@ from oned.resources.networks.filtering import FILTERS, GROUPS
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes
 from oned.resources.vms.attributes.security import INHERITED, NONE
-from oned.resources.vms.network import nic_requests
+from oned.resources.vms.network import nic_groups, nic_requests
 from oned.resources.vms.storage import disks
 from oned.template import Template, Vector
 
@@ -42,15 +42,21 @@ def tidy(call: Call, new: Template, old: Template) -> None:
         new.add("DISK", Vector(items))
     devices = new.vectors("NIC")
     unused = _networks(call, old)
+    defaults = new.vector("NIC_DEFAULT") or Vector()
     new.remove("NIC")
     for at, nic in enumerate(devices):
-        items = _nic(call, nic, unused, new.vector("NIC_DEFAULT") or {})
+        items = _nic(call, nic, unused, defaults)
         if items.get("NAME") == f"NIC{at}":  # It would be escaped, and its aliases left behind.
             del items["NAME"]
         if INHERITED in items and GROUPS not in items:
             named = {GROUPS: "" if items[INHERITED] == NONE else items[INHERITED]}
-            groups, lacking = nic_requests.groups(call, at, items | named, {})
-            items[INHERITED] = groups[GROUPS] or NONE
+            named |= checks.given({nic_groups.OWN: nic.get(nic_groups.OWN, "")})
+            groups, lacking = nic_requests.groups(call, at, items | named, defaults)
+            if groups[INHERITED]:
+                items[INHERITED] = groups[GROUPS] or NONE
+            else:  # It follows its network.
+                del items[INHERITED]
+                items |= checks.given(groups)
             call.warn(*lacking)
         new.add("NIC", Vector(items))
     system = new.vector("OS") or Vector()

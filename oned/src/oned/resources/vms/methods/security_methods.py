@@ -85,7 +85,8 @@ def _migrate(draft: Draft, oid: int) -> None:
     vm = Vm.load(call.reader, oid)
     if vm is None or vm.read_only or vm.lifecycle_state is State.DONE:
         return
-    if marked := nic_groups.recognize(call, vm, {it.oid: it for it in nics.networks(call, vm)}):
+    networks = {it.oid: it for it in nics.networks(call, vm)}
+    if marked := nic_groups.recognize(vm, networks, partial(call.peek, SecurityGroup)):
         nic_groups.store(draft.update(vm), marked)
     else:
         _update_rows(draft, vm)
@@ -124,10 +125,12 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
     This needs no VM operation: every host that has the VM, or gets it, applies its firewall rows.
     """
     vm = call.load(Vm, oid)
-    call.authorize(needs(lifecycle.right(call, "sg-attach"), vm, Vm.KIND))
+    rights = [needs(lifecycle.right(call, "sg-attach"), vm, Vm.KIND)]
     nic = devices.find(vm, "NIC", nic_id)
     if attaches:
-        nic_groups.authorize(call, nic_groups.network_of(call, nic or {}), nic or {}, group_id)
+        network = nic_groups.network_of(call, nic or {})
+        rights += nic_groups.rights(call, network, nic or {}, group_id)
+    call.authorize(*rights)
     if nic is None:
         raise internal_error(f"VM {oid} doesn't have NIC id {nic_id}", attribute="NIC_ID")
     if vm.lifecycle_state is State.DONE:

@@ -5,10 +5,10 @@ whichever its network gives. Any other NIC keeps its list: it has replaced or de
 groups.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from oned.model.access.permissions import Right
-from oned.model.calls.access import needs
+from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
@@ -44,7 +44,7 @@ def resolved(call: Call, network: Network, nic: Items, given: Items) -> dict[str
     offered = _inherited(call, network, nic, set())
     with checks.about(GROUPS):
         for oid in sorted(own):
-            authorize(call, network, nic, oid)
+            call.authorize(*rights(call, network, nic, oid))
     ids = own if instead else own | _inherited(call, network, nic, own)
     if call.has(Level.SAFE_DEFAULTS):
         items |= _enforcing(network, nic, ids - {DEFAULT}, offered)
@@ -74,11 +74,15 @@ def _enforcing(network: Network, nic: Items, named: set[int], offered: set[int])
     return {}
 
 
-def authorize(call: Call, network: Network | None, nic: Items, oid: int) -> None:
-    """Require USE on the security group ``oid``, unless the NIC's network gives it to its users."""
+def rights(call: Call, network: Network | None, nic: Items, oid: int) -> list[AccessCheck]:
+    """Return what naming the group ``oid`` needs: USE, unless the NIC's network lists it.
+
+    Raises ``Failure`` if the group does not exist.
+    """
     group = call.view(SecurityGroup, oid)
-    if network is None or oid not in groups.listed(network, _range_id(nic)):
-        call.authorize(needs(Right.USE, group, SecurityGroup.KIND))
+    if network and oid in groups.listed(network, _range_id(nic)):
+        return []
+    return [needs(Right.USE, group, SecurityGroup.KIND)]
 
 
 def toggled(call: Call, nic: Items, oid: int, *, attaches: bool) -> dict[str, str] | None:
@@ -94,7 +98,8 @@ def toggled(call: Call, nic: Items, oid: int, *, attaches: bool) -> dict[str, st
     offered = _inherited(call, network, nic, set()) if network else ids
     if attaches == (oid in ids):
         # OpenNebula's clients replace default in two calls: they attach a group, and detach it.
-        return {} if own and not attaches and oid == DEFAULT and oid in offered else None
+        is_replaced = own and not attaches and oid == DEFAULT and oid in offered
+        return {OWN: ""} if is_replaced else None
     if network is None:
         return {GROUPS: filtering.listed(ids ^ {oid}), OWN: ""}
     if own is not None and (attaches or oid not in _inherited(call, network, nic, own)):
@@ -127,11 +132,14 @@ def follow(call: Call, vm: Vm, network: Network) -> dict[str, list[Vector]]:
     return {name: nics for name, nics in devices.items() if nics != vm.spec.vectors(name)}
 
 
-def recognize(call: Call, vm: Vm, networks: Mapping[int, Network]) -> dict[str, list[Vector]]:
+def recognize(
+    vm: Vm, networks: Mapping[int, Network], exists: Callable[[int], object]
+) -> dict[str, list[Vector]]:
     """Return the NICs and aliases of a VM from before the level, marked if they follow a network.
 
     They do if they have all its groups. No NIC gains or loses a group. The result has the form of
-    ``follow``'s. ``networks`` has the VM's networks by ID.
+    ``follow``'s. ``networks`` has the VM's networks by ID, and ``exists`` is true for the IDs of
+    security groups.
     """
 
     def marked(nic: Vector) -> Vector:
@@ -140,7 +148,7 @@ def recognize(call: Call, vm: Vm, networks: Mapping[int, Network]) -> dict[str, 
         if network is None or OWN in nic or "AR_ID" not in nic:
             return nic
         ids = filtering.group_ids(nic)
-        listed = existing(call, groups.listed(network, _range_id(nic)))
+        listed = set(filter(exists, groups.listed(network, _range_id(nic))))
         return Vector.stored({**nic, OWN: _text(ids - listed)}) if ids >= listed else nic
 
     devices = {name: [*map(marked, vm.spec.vectors(name))] for name in _WITH_GROUPS}

@@ -82,7 +82,7 @@ def groups(
     usable = set()
     for oid in wanted:
         with suppress(Failure):
-            nic_groups.authorize(call, network, nic, oid)
+            call.authorize(*nic_groups.rights(call, network, nic, oid))
             usable.add(oid)
     own = nic_groups.own_ids(nic)
     if own is not None and usable == wanted and not {GROUPS, INHERITED} & defaults.keys():
