@@ -111,8 +111,8 @@ def test_devices_locks_and_schedules_are_changed(demo, visit):
     admin.go(f"vms/{vm}/hardware", "No network interfaces")
     for name, opener, fields, path, expected in (
         ("Attach NIC", "", {"Network": "demo", "IPv4 address": "10.0.0.99"}, "NIC/IP", "10.0.0.99"),
-        ("Add security group", "Add group NIC0", {}, "NIC/SECURITY_GROUPS", f"0,{group}"),
-        ("Remove security group", "Remove group NIC0", {}, "NIC/SECURITY_GROUPS", f"{group}"),
+        ("Add security group", "Add group NIC0", {}, "NIC/SECURITY_GROUPS", f"{group}"),
+        ("Remove security group", "Remove group NIC0", {}, "NIC/SECURITY_GROUPS", "0"),
         ("Detach NIC", "Detach NIC0", {}, "NIC/IP", ""),
         ("Resize disk", "Resize vda", {"New size": "3"}, "DISK/SIZE", "3072"),
         ("Attach ISO", "", {}, "DISK/IMAGE", "demo installer"),

@@ -63,6 +63,7 @@ class Leader:
 def leader():
     with closing(Networks()) as zone:
         zone.add("VN_MAD=bridge")
+        zone.admin("host.allocate", "second", "dummy", "dummy", -1)
         yield (made := Leader(zone))
         made.loop.bury()
 

@@ -147,7 +147,7 @@ def _filter_notes(vm: Vm, nic: Items) -> _Notes:
     wanted = [key for key in filtering.FILTERS if checks.is_yes(nic, key)]
     if wanted and not filtering.is_filtered(nic):
         problem = f"has {_listed(nic, wanted)}, which driver {filtering.driver_of(nic)} ignores"
-        yield problem, "Use a network that filters traffic."
+        yield problem, "After the move, turn on the filtering of its network."
     for alias in vm.spec.vectors("NIC_ALIAS") if wanted else ():
         if alias.get("PARENT_ID") == nic["NIC_ID"] and not security.shares_segment(alias, nic):
             problem = f"has spoofing filters, which block alias {alias['NIC_ID']}"
