@@ -164,8 +164,8 @@ spec:
                 maxItems: 64
                 type: array
                 x-kubernetes-list-type: set
-                description: All security groups of new NICs. A new network has default, which allows
-                  everything.
+                description: 'The security groups of its NICs. Unset: default, which lets in SSH, ping
+                  and own VMs.'
                 items:
                   maxLength: 253
                   minLength: 1
