@@ -97,7 +97,7 @@ FAULTS = {
     "MTU for VXLAN": Fault("ip link set trunk mtu 1500", "Network 2: trunk has an MTU of 1500"),
     "MTU of a port": Fault("ip link set eth1 mtu 1400", "Network 0: eth1 has an MTU of 1400"),
     "sudo for ip": Fault(_without_sudo("ip"), "Networks 1, 2, 3: sudo ip link.*oneadmin-ip"),
-    "sudo for nft": Fault(_without_sudo("nft"), "Networks 1, 2: .*firewall.*oneadmin-nft"),
+    "sudo for nft": Fault(_without_sudo("nft"), "Networks 1, 2, 3: .*firewall.*oneadmin-nft"),
     "br_netfilter": Fault(
         "sysctl net.bridge.bridge-nf-call-iptables=0",
         "Security groups need br_netfilter",

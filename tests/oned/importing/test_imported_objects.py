@@ -316,7 +316,7 @@ def test_context_files_groups_and_schedules_follow_their_vm(imported, cloud):
     zone = imported(cloud)
     assert zone.texts("vm", 0, "TEMPLATE/SCHED_ACTION/ARGS") == ["nightly"]
     assert zone.texts("vmgroup", group, "ROLES/ROLE/VMS") == ["0"]
-    assert zone.texts("secgroup", 0, "OUTDATED_VMS/ID") == ["0"]  # Its bridge is not filtered.
+    assert zone.texts("secgroup", 0, "UPDATED_VMS/ID") == ["0"]
     with pytest.raises(Failure, match="1 VMs"):
         zone.call("image.delete", script, False)
     forget(zone, 0)

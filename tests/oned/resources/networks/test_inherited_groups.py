@@ -171,6 +171,7 @@ def test_an_upgrade_changes_no_nic_until_the_former_defaults_end(old):
     old.update("MTU=1400")
     old.settle()
     assert (old.groups(0), old.groups(1), old.ruleset()["ports"]) == ("0", "0,100", {})
+    assert old.shown("OUTDATED_VMS/ID", "secgroup", WEB) == ["1"]
     assert {"DEFAULT_JOINS", "UNFILTERED"} <= set(old.kept("vn", 1).split(","))
     assert old.shown("TEMPLATE/BRIDGE_FILTERING", "vn", unused) == ["YES"]
     assert old.shown("TEMPLATE/SECURITY_GROUPS", "vn", unused) == ["101"]

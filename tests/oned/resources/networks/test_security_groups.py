@@ -217,7 +217,6 @@ def test_a_network_that_is_not_filtered_refuses_groups(zone):
     ):
         with pytest.raises(Failure, match="without BRIDGE_FILTERING = YES enforces no security"):
             zone.admin(*call)
-    assert zone.shown("OUTDATED_VMS/ID", "secgroup", 0) == ["0"]
     assert not enforcement.hosts(zone)
 
 

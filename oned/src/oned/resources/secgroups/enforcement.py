@@ -19,6 +19,7 @@ from oned.resources.networks import ranges
 from oned.resources.secgroups import peers, shares
 from oned.resources.secgroups.compiled import Compiler
 from oned.resources.secgroups.model import (
+    DEFAULT,
     ERROR,
     ERRORS,
     GENERATIONS,
@@ -237,7 +238,8 @@ def is_current(call: Call, row: Ports) -> bool:
 def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str]]:
     """Return UPDATED, OUTDATED or ERROR for each VM of group ``oid``, by the VM's ID.
 
-    A VM without a host is UPDATED. One that has the group only on unfiltered NICs is OUTDATED.
+    A VM without a host is UPDATED. One that has the group only on unfiltered NICs is OUTDATED,
+    except in ``default``, which such a network lists without asking for it.
     """
     reader = call.reader
     states = dict[int, str]()
@@ -246,7 +248,8 @@ def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str
     failing = set[int]()
     while page := reader.rows(*_MEMBERS(oid, last, PAGE, f'"{oid}"')):
         for vm, host_id, state, is_unfiltered in page:
-            states.setdefault(last := int(vm or 0), OUTDATED if is_unfiltered else UPDATED)
+            lacks_it = is_unfiltered and oid != DEFAULT
+            states.setdefault(last := int(vm or 0), OUTDATED if lacks_it else UPDATED)
             if host_id is None:
                 continue
             if ready is None:
