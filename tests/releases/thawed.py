@@ -38,6 +38,8 @@ CHANGED = {
         r"/BACKUP_VOLATILE: 'NO' is now ('YES'|None)",
         r"/BACKUPJOB\S*/TEMPLATE/FS_FREEZE: 'NONE' is now None",
         r"/BACKUP_CONFIG/KEEP_LAST: '2' is now None",
+        # A VM on an unfiltered network is no longer listed as having its group's rules.
+        r"secgroup(pool)?.info \[(-2|100), .*(\[100\]|SECURITY_GROUP)/(UPDATED|OUTDATED)_VMS",
     ],
 }
 """The intended differences from the answers of a release and all earlier ones."""

@@ -47,6 +47,7 @@ IMPLIED = {
     "SAFE_DIRS": "SAFE_ADDRESSES",
     "EMULATOR": "RAW/DATA",
     "VN_MAD": "OVS_FILTERING",
+    "BRIDGE": "BRIDGE_FILTERING",
     **{f"{it}/SECURITY_GROUPS": f"{it}/INHERITED_SECURITY_GROUPS" for it in ("NIC", "NIC_DEFAULT")},
 }
 """Restricting the key also restricts the value, which OpenNebula's lists do not name."""
