@@ -10,10 +10,12 @@ from lab.cloudlab.guest import Guest
 
 
 @contextmanager
-def started(guest: Guest, verb: str, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Run onevm against a follower."""
+def started(
+    guest: Guest, verb: str, *arguments: str, session: str = ""
+) -> Iterator[subprocess.Popen[bytes]]:
+    """Run onevm against a follower, as oneadmin or with the login in ``session``."""
     client = guest.zone.client(avoiding=guest.zone.leader()[0])
-    user, _, password = client.session.partition(":")
+    user, _, password = (session or client.session).partition(":")
     login = ("--endpoint", client.endpoint, "--user", user, f"--password={password}")
     command = [
         str(Path(sys.executable).with_name("onevm")),

@@ -127,7 +127,9 @@ HOSTS = (
         "the network contract on real hosts, the filter of Open vSwitch, and real guests of "
         "two tenants",
         (
-            *files("tests/cloud", "firewall host_connection routers tenant_networks"),
+            *files(
+                "tests/cloud", "default_tenants firewall host_connection routers tenant_networks"
+            ),
             "tests/cloud/test_network_contract.py::*[real-",
             "tests/cloud/test_packet_filter.py::*switch-",
             "tests/cloud/test_switch_filter.py",
