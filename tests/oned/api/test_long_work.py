@@ -30,7 +30,8 @@ async def test_only_one_of_concurrent_calls_gets_a_range(tenants, monkeypatch):
     assert [it for it in outcomes if "would overlap virtual network 4" not in str(it)] == [4]
 
 
-async def test_a_range_with_random_addresses_is_compared_once(tenants, monkeypatch):
+async def test_a_range_with_random_addresses_is_compared_once(one, tenants, monkeypatch):
+    await one("vntemplate.update", 0, "FILTER_IP_SPOOFING=NO", 1)  # An ETHER range has no filter.
     monkeypatch.setattr(slices, "SLICE", 1)
     assert await tenants[0]("vntemplate.instantiate", 0, "", "AR=[TYPE=ETHER, SIZE=1]") == 4
 
@@ -49,7 +50,7 @@ async def test_reads_give_the_same_answers_with_pauses(tenants, monkeypatch):
     at_once = await answers()
     monkeypatch.setattr(slices, "SLICE", 1)
     assert await answers() == at_once
-    assert sorted(at_once[2]) == [[], [0], [0]]
+    assert sorted(at_once[2]) == [[], [], [0]]
     with pytest.raises(pyone.OneNoExistsException):
         await one("secgroup.allocate", f"NAME=c {rule} {rule.replace('=1', '=9')}")
 

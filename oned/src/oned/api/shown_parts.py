@@ -1,7 +1,7 @@
 """Makes a call act on the parts of an object that its user was shown, or fail.
 
 A *part* is something within an object that calls name by a number, such as a disk or a snapshot.
-After a deletion, the next part may get the same number. A part's *fingerprint* tells them apart.
+After a deletion, the next part may get the same number. A hash of each part tells them apart.
 
 A dialog keeps the fingerprints from when it was opened. Its submit compares them with those of the
 parts that the call names, and the leader compares these again in the call's own transaction.

@@ -1,7 +1,7 @@
 """Keeps other tenants out of a tenant's network: out of the object, and out of its VLAN.
 
 A network gets EXPLICIT_ACCESS = YES when a tenant comes to own it, unless it has a value. A link is
-*exclusive* if no other user's network can reach the guests on it.
+exclusive if no other user's network can reach the guests on it.
 """
 
 from collections.abc import Iterable

@@ -13,7 +13,7 @@ from oned.template import Vector
 
 DEFAULT = filtering.DEFAULT
 OWN_GROUP = "ALLOW_OWN_GROUP"
-"""Lets in everything from the *peers*: the VMs that have a NIC's network and its VM's group.
+"""Lets in everything from the group peers: the VMs that have a NIC's network and its VM's group.
 
 It is no item of a RULE, because a client that dropped the item would open the rule to everybody.
 """

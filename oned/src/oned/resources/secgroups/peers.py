@@ -1,4 +1,4 @@
-"""Finds a NIC's *peers*: the VMs on its network that belong to the same group as its own VM.
+"""Finds a NIC's *group peers*: the VMs on its network that are in the same group as its own VM.
 
 Hosts know them by their MAC addresses. That covers every protocol and guests without a leased IP
 address, and an address of another network opens nothing. Reservations count as their parent.
