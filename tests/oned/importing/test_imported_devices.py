@@ -16,6 +16,7 @@ from oned.importing.steps import vm_devices
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.networks import updates
 from oned.resources.reactions import results
+from oned.resources.secgroups.model import PORTS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links, nic_requests
 from oned.resources.vms.operations import network_update
@@ -104,6 +105,25 @@ def test_a_cloud_of_6_10_answers_as_recorded_after_each_network_is_updated(impor
                 ]
     assert differences == []
     assert "NICs, but a new VM has 8 at most" in str(zone.findings("note"))
+
+
+def test_hosts_filter_no_more_of_a_cloud_of_6_10_than_opennebula_did(imported):
+    recorded = json.loads(lzma.decompress((RECORDED / "6.10.5.json.xz").read_bytes()))
+    zone = imported(RECORDED / "6.10.5.sql.xz", one_key=recorded["one_key"])
+    ports = {}
+    for row in PORTS.find(zone.database):
+        ports |= json.loads(row.body)
+    subjects = [it for name, it in recorded["devices"].items() if name.startswith("VM ")]
+    nics = {nic.get("TARGET"): nic for it in subjects for nic in it.get("NIC", ())}
+    assert ports
+    for tap, port in ports.items():
+        nic = nics[tap]
+        assert nic["VN_MAD"] in {"fw", "802.1Q", "vxlan"}
+        assert set(port["groups"]) == set(nic["SECURITY_GROUPS"].split(","))
+        for items, key in (("macs", "FILTER_MAC_SPOOFING"), ("ips", "FILTER_IP_SPOOFING")):
+            assert bool(port[items]) == (nic.get(key, "").upper() == "YES")
+    rules = zone.info("secgroup", 0).xpath("TEMPLATE/RULE[PROTOCOL='ALL'][count(*)=2]/RULE_TYPE")
+    assert sorted(it.text for it in rules) == ["INBOUND", "OUTBOUND"]
 
 
 @pytest.mark.parametrize("is_earlier_import", [False, True])

@@ -181,6 +181,27 @@ def test_an_upgrade_changes_no_nic_until_the_former_defaults_end(old):
     assert [it["groups"] for it in old.ruleset()["ports"].values()] == [["0"], ["100"]]
 
 
+@pytest.mark.parametrize("text", ["SECURITY_GROUPS={} AR=[{}]", "AR=[SECURITY_GROUPS={}, {}]"])
+def test_a_group_that_an_earlier_release_deleted_does_not_replace_default(old, text):
+    oid = old.network(f"NAME=lost VN_MAD=fw {text.format(OTHER, 'TYPE=ETHER, SIZE=9')}")
+    old.write((("DELETE FROM secgroup_pool WHERE oid = ?", (OTHER,)),))
+    old.run(f"NIC=[NETWORK_ID={oid}]", ONEADMIN)
+    old.upgrade()
+    old.update("MTU=1400", oid)
+    old.settle()
+    old.run(f"NIC=[NETWORK_ID={oid}]", ONEADMIN)
+    assert (old.groups(0), old.groups(1)) == ("0", "0")
+
+
+def test_a_nic_with_a_shared_address_keeps_the_joined_default(old):
+    oid = old.network("NAME=shared VN_MAD=fw AR=[TYPE=IP4, IP=192.0.2.1, SIZE=1, SHARED=YES]")
+    old.run(f"NIC=[NETWORK_ID={oid}, IP=192.0.2.1, SECURITY_GROUPS={WEB}]", ONEADMIN)
+    old.upgrade()
+    old.update("MTU=1400", oid)
+    old.settle()
+    assert old.groups() == "0,100"
+
+
 def test_a_new_nic_that_names_a_group_is_filtered_on_a_former_bridge(old):
     old.run(NIC)
     old.upgrade()

@@ -44,7 +44,7 @@ class FormerDefault[T: PoolObject]:
     model: type[T]
     effect: str
     is_needed: Callable[[Call, T], bool]
-    otherwise: Callable[[T], bool] = lambda _found: False
+    otherwise: Callable[[Call, T], bool] = lambda _call, _found: False
 
     def __post_init__(self) -> None:
         """Register the default. The first of a model adds that pool to the migration."""
@@ -93,7 +93,7 @@ def write(call: Call, found: PoolObject) -> bool:
     if needed:
         found.template.set(ATTRIBUTE, ",".join(sorted(names | needed)))
     unneeded = [it for it in declared if it.name not in names | needed and not found.read_only]
-    changes = [it.otherwise(found) for it in unneeded]
+    changes = [it.otherwise(call, found) for it in unneeded]
     return bool(needed) or any(changes)
 
 

@@ -4,14 +4,16 @@ A network that names no group lists ``default`` alone. That group is then *impli
 only if neither the NIC nor its address range names another.
 """
 
-from collections.abc import Callable
+import json
+from collections.abc import Callable, Iterable
 
+from oned.model.access.acl import ObjectType
 from oned.model.calls.call import Call
 from oned.model.common.former_defaults import FormerDefault
+from oned.model.pools.objects import MODELS
 from oned.model.tables import rows
 from oned.resources.networks import filtering, updates
 from oned.resources.networks.filtering import DEFAULT, GROUPS
-from oned.resources.networks.lease_rows import LEASES
 from oned.resources.networks.model import Network
 from oned.template import Template
 
@@ -22,12 +24,19 @@ CHECKS: list[Callable[[Call, Network, Network | None, Template], None]] = []
 """
 
 _HAS_JOINED = rows.loose(
-    LEASES.name,
-    "SELECT 1 FROM leases"
-    " CROSS JOIN secgroup_vms AS one ON one.vm = vm_id AND one.group_id = 0"
-    " CROSS JOIN secgroup_vms AS other ON other.vm = vm_id AND other.group_id > 0"
-    " WHERE network_id = ? LIMIT 1",
+    "secgroup_vms",
+    "SELECT 1 FROM json_each(?) AS vms"
+    " CROSS JOIN secgroup_vms AS one ON one.vm = vms.value AND one.group_id = 0"
+    " CROSS JOIN secgroup_vms AS other ON other.vm = vms.value AND other.group_id > 0 LIMIT 1",
 )
+
+
+def existing(call: Call, ids: Iterable[int]) -> set[int]:
+    """Return those of the security group IDs that still exist.
+
+    OpenNebula and earlier releases deleted groups that a network still named.
+    """
+    return {oid for oid in ids if call.peek(MODELS[ObjectType.SECGROUP], oid)}
 
 
 def listed(network: Network, range_id: int) -> set[int]:
@@ -39,10 +48,12 @@ def listed(network: Network, range_id: int) -> set[int]:
 
 def inherited(call: Call, network: Network, range_id: int, own: set[int]) -> set[int]:
     """Return the groups that a NIC gets from a range, if it names the groups ``own`` itself."""
-    if filtering.group_ids(network.template) != {DEFAULT} or JOINED.applies(call, network):
-        return listed(network, range_id)
     part = network.find_range(range_id)
-    return filtering.group_ids(part.attributes if part else {}) or (set() if own else {DEFAULT})
+    of_range = existing(call, filtering.group_ids(part.attributes if part else {}))
+    of_network = existing(call, filtering.group_ids(network.template))
+    if of_network != {DEFAULT} or JOINED.applies(call, network):
+        return of_network | of_range
+    return of_range or (set() if own else {DEFAULT})
 
 
 def by_range(network: Network) -> dict[int, set[int]]:
@@ -51,10 +62,10 @@ def by_range(network: Network) -> dict[int, set[int]]:
     return {-1: filtering.group_ids(network.template), **of_ranges}
 
 
-def drop_joined(network: Network) -> bool:
+def drop_joined(call: Call, network: Network) -> bool:
     """Remove ``default`` from a network that also names other groups. Return True if it did."""
     named = filtering.group_ids(network.template)
-    if is_joined := named > {DEFAULT}:
+    if is_joined := existing(call, named) > {DEFAULT}:
         network.template.set(GROUPS, filtering.listed(named - {DEFAULT}))
     return is_joined
 
@@ -66,7 +77,13 @@ def unset_switches(network: Network) -> set[str]:
     return {key for key in switches if key and not network.template.get(key)}
 
 
-def _turn_on(network: Network) -> bool:
+def _has_joined(call: Call, network: Network) -> bool:
+    """Return True if a VM of the network has ``default`` and another group."""
+    vms = json.dumps(sorted(updates.vms_of(call, network)))
+    return bool(call.reader.rows(*_HAS_JOINED(vms)))
+
+
+def _turn_on(_call: Call, network: Network) -> bool:
     """Turn on a network's filtering unless it sets that itself. Return True if it changed."""
     switches = unset_switches(network)
     for key in sorted(switches):
@@ -86,6 +103,6 @@ JOINED = FormerDefault(
     "DEFAULT_JOINS",
     Network,
     "Its NICs have the security group default, also where they or the network name others.",
-    lambda call, network: bool(call.reader.rows(*_HAS_JOINED(network.oid))),
+    _has_joined,
     otherwise=drop_joined,
 )

@@ -113,7 +113,7 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     before = by_range(former) if former else {}
     _set_filtering(call, network, former, preset)
     if groups.JOINED.has_ended(former, network):
-        groups.drop_joined(network)
+        groups.drop_joined(call, network)
     for check_groups in groups.CHECKS:
         check_groups(call, network, former, preset or Template())
     check_size(network)

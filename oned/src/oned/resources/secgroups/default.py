@@ -40,7 +40,11 @@ def _is_needed(call: Call, group: SecurityGroup) -> bool:
 
 
 OPEN = FormerDefault(
-    "OPEN", SecurityGroup, "It lets in all traffic from anywhere.", _is_needed, otherwise=_restrict
+    "OPEN",
+    SecurityGroup,
+    "It lets in all traffic from anywhere.",
+    _is_needed,
+    otherwise=lambda _call, group: _restrict(group),
 )
 
 

@@ -5,7 +5,7 @@ whichever its network gives. Any other NIC keeps its list: it has replaced or de
 groups.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 
 from oned.model.access.permissions import Right
 from oned.model.calls.access import AccessCheck, needs
@@ -40,7 +40,7 @@ def resolved(call: Call, network: Network, nic: Items, given: Items) -> dict[str
     items = checks.given(nic, without=(INHERITED,))
     own = filtering.group_ids(given if INHERITED in given else nic)
     if instead := nic.get(INHERITED):
-        own |= existing(call, filtering.group_ids({GROUPS: instead}))
+        own |= groups.existing(call, filtering.group_ids({GROUPS: instead}))
     offered = _inherited(call, network, nic, set())
     with checks.about(GROUPS):
         for oid in sorted(own):
@@ -175,11 +175,6 @@ def network_of(call: Call, nic: Items) -> Network | None:
     return call.peek(Network, types.Integer().read(nic.get("NETWORK_ID", ""), -1))
 
 
-def existing(call: Call, ids: Iterable[int]) -> set[int]:
-    """Return those of the security group IDs that still exist."""
-    return {oid for oid in ids if call.peek(SecurityGroup, oid)}
-
-
 def warn_if_mute(call: Call, nic: Items, ids: set[int]) -> None:
     """Warn the caller if a filtered NIC has the groups ``ids``, and none has an outbound rule."""
     templates = (group.template for oid in sorted(ids) if (group := call.peek(SecurityGroup, oid)))
@@ -192,7 +187,7 @@ def warn_if_mute(call: Call, nic: Items, ids: set[int]) -> None:
 
 def _inherited(call: Call, network: Network, nic: Items, own: set[int]) -> set[int]:
     """Return the groups that a NIC with the groups ``own`` inherits, without deleted ones."""
-    return existing(call, groups.inherited(call, network, _range_id(nic), own))
+    return groups.inherited(call, network, _range_id(nic), own)
 
 
 def _items(call: Call, ids: set[int], own: set[int] | None, offered: set[int]) -> dict[str, str]:
