@@ -65,6 +65,11 @@ class Move:
         await until(lambda: "of 41 MiB left" in "".join(lines) or sending.done())
         return sending
 
+    def tunnels(self) -> list[str]:
+        """Return the IDs of the source's ssh processes that forward a migration."""
+        script = "grep -lsza '^-L127[.]' /proc/[0-9]*/cmdline | cut -d/ -f3"
+        return self.here.run("sh", "-c", script).split()
+
     def check_writes(self, host: Host, path: str = "") -> None:
         writers.check_tiny(host.path(path or self.vm.disk))
 
@@ -131,16 +136,34 @@ async def test_neither_memory_nor_disk_crosses_the_network_in_clear_text(move: M
 
 
 async def test_a_migration_uses_the_address_that_the_target_names(move: Move) -> None:
-    unused = f"{move.there.address.rpartition('.')[0]}.99"
+    unused, second = (f"{move.there.address.rpartition('.')[0]}.{it}" for it in (98, 99))
     for address, error in ((move.here.address, "of the source"), (unused, f"to host {unused}")):
         order = move.order("send")
         order["work"] |= {"address": address, "migration": address}
         assert error in (await send(move.source, order))["message"]
     order = move.order("send")
-    order["work"]["address"] = move.there.address
-    await do(move.source, order)
+    order["work"]["address"] = second
+    move.there.run("iptables", "-A", "INPUT", "-d", second, user="root")
+    move.there.run("ip", "address", "add", second, "dev", "eth0", user="root")
+    try:
+        await do(move.source, order)
+    finally:
+        move.there.run("ip", "address", "del", f"{second}/32", "dev", "eth0", user="root")
+    counters = move.there.run("iptables", "-nvxL", "INPUT", user="root").splitlines()
+    assert int(next(it for it in counters if second in it).split()[1]) > 20 << 20
     move.check_writes(move.there)
-    assert " -L127." not in move.here.run("sh", "-c", "cat /proc/[0-9]*/cmdline | tr '\\0' ' '")
+    assert not move.tunnels()
+
+
+async def test_a_guest_stays_when_its_tunnel_dies(move: Move) -> None:
+    sending = await move.begin_slowly()
+    (tunnel,) = move.tunnels()
+    move.here.run("sh", "-c", f"kill -KILL {tunnel}")
+    result = await sending
+    assert (result["outcome"], result["running"]) == ("failed", True)
+    assert result["details"] == {"moved": False}
+    assert move.vm.domain not in move.there.virsh("list", "--name")
+    move.check_writes(move.here)
 
 
 @pytest.mark.usefixtures("slow_link")
@@ -177,6 +200,7 @@ async def test_a_copy_that_hangs_on_a_dead_link_can_be_recalled(move: Move, lab:
     result = await send(move.source, move.order("recall"))
     assert result == {"outcome": "done", "running": True, "details": {"moved": False}}
     assert (await sending)["outcome"] == "cancelled"
+    assert not move.tunnels()
     assert move.here.virsh("domstate", move.vm.domain).strip() == "running"
     move.check_writes(move.here)
 

@@ -12,7 +12,6 @@ from oned.agent.protocol import oldest, requirements
 from oned.agent.protocol.checks import Identity
 
 QEMU_CONF = requirements.QEMU_CONF
-"""libvirt's default."""
 
 PROGRAMS = {"setpriv": "util-linux", "tar": "GNU tar", "cp": "GNU coreutils"}
 """A program of each package whose version or origin matters."""

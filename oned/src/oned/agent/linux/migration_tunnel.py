@@ -12,17 +12,22 @@ import shlex
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from oned.agent import timeout_factors
 from oned.agent.errors import Failed
 from oned.agent.linux import programs, remote
 
 PORTS = range(61000, 65536)
 """Above those that Linux gives to outgoing connections."""
 
+_ALIVE_SECONDS = 20
+"""ssh ends after three such periods without an answer, even during the login or without an agent.
+
+An agent gives up a stalled migration sooner, with a better message.
+"""
 _LIST_SOCKETS = ("sh", "-c", "cat /proc/net/tcp*")
 _OPTIONS = (
     *("-N", "-oExitOnForwardFailure=yes", "-oClearAllForwardings=no", "-oCompression=no"),
     "-oCiphers=^aes128-gcm@openssh.com",  # the fastest on CPUs with AES
-    "-oServerAliveInterval=0",  # The agent decides when a migration has stalled.
     *("-oPermitLocalCommand=yes", "-oLocalCommand=echo $PPID"),  # ssh's ID, once it listens
 )
 # SIGKILL, because on a dead link ssh would wait to say goodbye. The shell's report of it is hidden.
@@ -56,7 +61,9 @@ class Tunnel(NamedTuple):
         still demands the key of ``host``.
         """
         ends = (f"{self.loopback}:{port}" for port in (self.memory_port, self.disks_port))
-        ssh = [programs.find("ssh"), *_OPTIONS, *remote.OPTIONS, *(f"-L{it}:{it}" for it in ends)]
+        seconds = round(_ALIVE_SECONDS * timeout_factors.longest())
+        ssh = [programs.find("ssh"), f"-oServerAliveInterval={seconds}", *_OPTIONS, *remote.OPTIONS]
+        ssh += (f"-L{it}:{it}" for it in ends)
         return ["sh", "-c", _AROUND, "sh", shlex.join([*ssh, *_destination(host, address)])]
 
 
