@@ -124,6 +124,7 @@ bench.fleet      = $(RUN) benchmarks.fleet
 bench.recovery   = $(RUN) benchmarks.recovery
 bench.cloud      = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.cloud
 bench.migration  = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.migration
+bench.encryption = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.migration_encryption
 bench.firewall   = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.firewall
 bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.importing
 bench.federation = $(RUN) benchmarks.federation
@@ -132,7 +133,7 @@ bench.metrics    = $(RUN) benchmarks.cloud_metrics
 bench.logins     = $(RUN) benchmarks.logins
 bench.connections = $(RUN) benchmarks.connections
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, stability, scale, fleet, recovery, cloud, migration, firewall, import, federation, console, metrics, logins, connections or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, stability, scale, fleet, recovery, cloud, migration, encryption, firewall, import, federation, console, metrics, logins, connections or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)

@@ -13,7 +13,7 @@ from lab.cloudlab.cloud import DATASTORES, Cloud
 from lab.hostlab.lab import VIRSH, Host, temporary
 from oned.agent.linux.migration_tunnel import PORTS, Tunnel
 
-_TUNNEL = Tunnel("127.1.0.1", *PORTS[:2])
+_PORTS = iter(PORTS)  # libvirt refuses a port that an earlier migration has used.
 
 
 def migrate(source: Host, target: Host, domain: str, *, is_encrypted: bool) -> float:
@@ -21,8 +21,8 @@ def migrate(source: Host, target: Host, domain: str, *, is_encrypted: bool) -> f
     command = [*VIRSH, "migrate", "--live", "--unsafe", "--copy-storage-all", "--migrate-disks=vdb"]
     command += [domain, f"qemu+ssh://{target.name}/system"]
     if is_encrypted:
-        options = _TUNNEL.virsh_options(has_disks=True)
-        command = [*_TUNNEL.around(target.name, ""), *command, *options]
+        tunnel = Tunnel("127.1.0.1", next(_PORTS), next(_PORTS))
+        command = [*tunnel.around(target.name, ""), *command, *tunnel.virsh_options(has_disks=True)]
     else:
         command.append(f"--migrateuri=tcp://{target.name}")
     began = time.monotonic()
