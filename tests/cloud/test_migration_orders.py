@@ -153,6 +153,20 @@ async def test_a_migration_uses_the_address_that_the_target_names(move: Move) ->
     assert int(next(it for it in counters if second in it).split()[1]) > 20 << 20
     move.check_writes(move.there)
     assert not move.tunnels()
+    assert not move.there.run("ss", "-Hltn", "sport", ">=", ":61000", "and", "src", "127.0.0.0/8")
+
+
+async def test_a_port_that_libvirt_has_kept_reserved_is_tried_again(move: Move) -> None:
+    refusal = "echo 'error: internal error: Failed to reserve port 61001' >&2; exit 1"
+    case = f"*--disks-port*) if mkdir /var/tmp/refused; then {refusal}; fi"
+    script = f'#!/bin/sh\ncase "$*" in {case}; esac\nexec /usr/bin/virsh "$@"\n'
+    move.here.write("/usr/local/bin/virsh", script, 0o755)
+    try:
+        await do(move.source, move.order("send"))
+    finally:
+        move.here.path("/usr/local/bin/virsh").unlink()
+    assert move.here.path("/var/tmp/refused").exists()
+    move.check_writes(move.there)
 
 
 async def test_a_guest_stays_when_its_tunnel_dies(move: Move) -> None:

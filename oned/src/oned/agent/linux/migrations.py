@@ -8,6 +8,7 @@ import os
 import re
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from glob import glob
 from typing import Any
 from urllib.parse import quote
@@ -31,6 +32,11 @@ _FLAGS = (
     "--unsafe",
 )
 _THEN_RENAME = 'from=$1 to=$2; shift 2; "$@" || exit; mv -T -- "$from" "$to" || true'
+_STALE_PORT = "Failed to reserve port"
+"""The target's libvirt keeps a ``--disks-port`` reserved after its migration has ended.
+
+It refuses the next migration with that port before anything is sent, and only then releases it.
+"""
 _STDIN = "/proc/self/fd/0"
 DEFINITION_BYTES_MAX = 1 << 20
 """A checkpoint has its domain's XML within so many bytes."""
@@ -125,8 +131,14 @@ class _Migrations:
             command.append(f"--xml={_STDIN}")
         script = tunnel.around(transfer.host, transfer.address)
         script += ["sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt]
+        run = partial(programs.run, *script, *command, text=xml, lock=lock, outlives_agent=True)
         try:
-            await programs.run(*script, *command, text=xml, lock=lock, outlives_agent=True)
+            try:
+                await run()
+            except programs.ProgramFailed as error:
+                if _STALE_PORT not in str(error):
+                    raise
+                await run()
         except programs.ProgramFailed as error:
             raise Failed(f"virsh migrate: {str(error).removeprefix('error: ')}") from error
 
