@@ -1,5 +1,6 @@
 """Three real servers, each with a MariaDB of its own that is killed, stopped and comes back."""
 
+import shutil
 import signal
 import time
 from contextlib import ExitStack, contextmanager
@@ -180,6 +181,7 @@ def test_dump_of_a_single_server_stays_inactive_beside_it(tmp_path):
         database.attach(tmp_path / "copy", "copy")
         with original.serving():
             database.load("copy", database.dump("original"))
+            shutil.copy(original.var / ".one/one_key", copy.var / ".one")  # It seals the archive.
             with copy.serving():
                 assert copy.phase() == "inactive"
         with copy.serving():

@@ -178,7 +178,7 @@ def write_backup(  # noqa: PLR0917 - an option each
         {
             "location": location,
             "zone_uuid": header.zone_uuid,
-            "history": history,
+            **({"history": history} if history else {}),
             "index": header.index,
             "last_change": freshness.last_change(header),
             "size": written.size,
