@@ -34,6 +34,12 @@ def serve(host: Host, address: str) -> str:
     )
 
 
+def allow_lan(cloud: Cloud, datastore: int) -> None:
+    """Let a datastore download apps from the lab's network, which is private."""
+    text = f'SAFE_ADDRESSES = "{cloud.lab.address(0)}/24"'
+    cloud.call("datastore.update", datastore, text, 1)
+
+
 def typed(client: Client, line: str) -> str:
     (program, *words), (user, _, password) = line.split(), client.session.partition(":")
     words += ["--endpoint", client.endpoint, "--user", user, "--password", password]

@@ -171,6 +171,7 @@ def test_an_rbd_image_is_published_and_exported(cloud: Cloud, zone: Servers, cep
     with markets.leader_killed(cloud, zone, "marketplaceapp", "publish", Moment.DURING) as created:
         created.append(app := cloud.ensure("marketapp", "data", f"ORIGIN_ID={image}", market))
     markets.wait(cloud, "marketapp", app)
+    markets.allow_lan(cloud, pool.images)
     copy = pool.image("copy", f"FROM_APP={app}")
     assert ceph.read_byte(f"one/one-{copy}", 1080) == 0x53, "the magic number of ext4"
     pool.delete(image, copy)

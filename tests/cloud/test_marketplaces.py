@@ -47,6 +47,7 @@ def s3(lab, tmp_path_factory) -> Iterator[server.S3Server]:
 
 @pytest.fixture(autouse=True)
 def without_apps(cloud: Cloud) -> Iterator[None]:
+    markets.allow_lan(cloud, cloud.find("datastore", NAME))
     yield
     if site := cloud.find("market", "site"):
         cloud.call("market.delete", site)
