@@ -5,9 +5,10 @@ from contextlib import closing
 
 import pytest
 
+from lab.hostlab import guests
 from lab.hostlab.lab import Lab
 from oned.controller.drivers.interface import TokenRejected, Unreachable
-from proof.orders import Vm, disk
+from proof.orders import DATASTORES, Subject, Vm, disk
 from tests.cloud.contract_hosts import RealHost, do, send, until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
@@ -86,6 +87,18 @@ async def test_copies_between_hosts_are_sparse_and_need_a_key(host: RealHost) ->
     status = host.node.path(vm.disk).stat()
     assert (status.st_size, status.st_mode & 0o777) == (100 << 30, 0o600)
     assert status.st_blocks < 1000
+
+
+async def test_a_clone_is_pushed_to_a_storage_host_and_removed_there(host: RealHost) -> None:
+    leader, image, directory = await host.connect(), Subject(), f"{DATASTORES}/177"
+    clone = {"directory": directory, "disk": disk(host.image), "host": host.storage}
+    await do(leader, image.order("create", **clone), image.order("create", **clone))
+    (pushed,) = host.storage_node.path(directory).iterdir()
+    assert pushed.read_bytes() == guests.tiny().read_bytes()
+    assert not host.node.path(directory).exists()
+    pushed.with_name("disk.0.part-1").touch()
+    await do(leader, image.order("remove", path=f"{directory}/disk.0", host=host.storage))
+    assert not list(pushed.parent.iterdir())
 
 
 async def test_empty_disks_are_formatted_and_copies_grow(host: RealHost) -> None:

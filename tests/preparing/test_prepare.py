@@ -266,6 +266,16 @@ def test_a_storage_host_gets_no_libvirt(site: Site) -> None:
         site.until(f"onehost check {name}", f"{name}: no problems found")
 
 
+def test_a_storage_host_cannot_log_in_and_a_check_removes_its_former_key(site: Site) -> None:
+    assert site.can_log_in("node1", "nas")
+    assert not site.can_log_in("nas", "node1")
+    key = site.nodes["nas"].shell("cut -d' ' -f1,2 /var/lib/one/.ssh/id_ed25519.pub").strip()
+    site.nodes["node1"].shell(f"echo '{key} onezone:nas' >> /var/lib/one/.ssh/authorized_keys")
+    site.until("onehost check node1", "node1: no problems found")
+    assert "onezone:nas" not in site.nodes["node1"].shell("cat /var/lib/one/.ssh/authorized_keys")
+    assert site.can_log_in("node2", "node1")
+
+
 def test_br_netfilter_stays_out_behind_a_firewall(site: Site) -> None:
     node = site.nodes["node2"]
     unloaded = 'mount -t tmpfs none /proc/sys/net; sh -c "$0" sh --plan'

@@ -20,11 +20,14 @@ from oned.agent.protocol.checks import FenceDevice
 from oned.base.errors import OnedError
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.examination import Examination, ask
+from oned.controller.key_remover import KeyRemover
 from oned.controller.links import Links
 from oned.controller.monitor import Monitor
 from oned.controller.tasks import Tasks
+from oned.controller.witnesses import SURVEY_SECONDS, Shell
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH, Target
 from oned.model.tables.row_changes import RowChange
 from oned.resources.checks import guests, needs
@@ -32,7 +35,7 @@ from oned.resources.checks.methods import Outcome, Request
 from oned.resources.checks.plans import Plan, Planner
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
-from oned.resources.hosts import findings
+from oned.resources.hosts import findings, ssh_keys
 from oned.resources.hosts.findings import Findings
 from oned.resources.hosts.model import ERROR, INIT, Host
 from oned.resources.networks.model import Network
@@ -69,7 +72,14 @@ class Checker:
     """
 
     def __init__(
-        self, changes: Changes, links: Links, tasks: Tasks, monitor: Monitor, *, is_automatic: bool
+        self,
+        changes: Changes,
+        links: Links,
+        tasks: Tasks,
+        monitor: Monitor,
+        shell: Shell,
+        *,
+        is_automatic: bool,
     ) -> None:
         self._changes = changes
         self._links = links
@@ -81,6 +91,7 @@ class Checker:
         factor = max(timeouts.factor("libvirt"), timeouts.factor("mount"))
         self._ask = partial(ask, links, factor)
         self._seconds = round(CHECK_SECONDS * factor)
+        self._key_remover = KeyRemover(shell, SURVEY_SECONDS * timeouts.factor("ssh"))
         self._planner = Planner()
         self._is_loaded = asyncio.Event()
         self._has_changes = asyncio.Event()
@@ -133,6 +144,11 @@ class Checker:
             self._planner.forget_clusters()
         else:
             self._unread.add((change.table, int(change.key or 0)))
+        self._has_changes.set()
+
+    def level_raised(self) -> None:
+        """Wake the automatic checks, since a host's requirements depend on the zone's level."""
+        self._planner.has_changed = True
         self._has_changes.set()
 
     async def answer(self, request: Request) -> Result:
@@ -291,8 +307,19 @@ class Checker:
             self._returned.discard(oid)
             examination = self._changes.read(self._prepare, oid, plan, on_request)
             await examination.run()
+            examination.findings += await self._bar_storage_hosts(plan)
             await self._changes.decide(self._record, oid, examination, on_request is not None)
         return examination.skipped
+
+    async def _bar_storage_hosts(self, plan: Plan) -> list[str]:
+        """Remove storage hosts' keys from a host, and return a finding for each that is left."""
+        machines = self._changes.read(_unregistered)
+        return [
+            f"It may still accept logins from the storage host {name}. If that is a hypervisor,"
+            f" register it under this name. Otherwise run: onehost trust {plan.name}"
+            for name in sorted(await self._key_remover.run(plan.name, machines))
+            if self._planner.plan_storage_host(name)
+        ]
 
     def _prepare(
         self, call: Call, oid: int, plan: Plan, on_request: list[str] | None
@@ -359,3 +386,10 @@ class Checker:
             else:
                 self._planner.put_datastore(oid, needs.of_datastore(Datastore.load(reader, oid)))
             await asyncio.sleep(0)
+
+
+def _unregistered(call: Call) -> list[str]:
+    """Return the trusted machines that are not hosts; none while storage hosts still pull clones
+    from hypervisors.
+    """
+    return ssh_keys.unregistered(call.reader) if call.has(Level.SAFE_DEFAULTS) else []

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, cast
 
 from oned.agent.protocol import Query, Result, Token
+from oned.base.constants import LEVEL
 from oned.base.errors import NotLeader
 from oned.controller import (
     activator,
@@ -115,6 +116,7 @@ class _Leadership:
         tasks: Tasks,
         execute: Execute,
         *,
+        shell: Shell,
         checks_hosts: bool,
         host_probe: HostProbe | None,
         due_records: agenda.Agenda,
@@ -135,7 +137,7 @@ class _Leadership:
         reported = self._firewalls.follow_report
         self._monitor = Monitor(changes, links, tasks, self.host_fencer, reported)
         self.checker = checker.Checker(
-            changes, links, tasks, self._monitor, is_automatic=checks_hosts
+            changes, links, tasks, self._monitor, shell, is_automatic=checks_hosts
         )
         self.comparer = comparer.Comparer(changes, links, tasks, self._wake_queues)
         self._data_migrator = DataMigrator(changes, tasks)
@@ -385,6 +387,8 @@ class Controller:
                     self._leadership.changed(change)
                 elif change.key == membership.NAME:
                     self._leadership.role_changed()
+                elif change.key == LEVEL:
+                    self._leadership.checker.level_raised()
                 elif change.key == takeover.NAME:
                     self._confirm_takeover()
         elif self._term is not None:
@@ -429,6 +433,7 @@ class Controller:
             links,
             self._tasks,
             self._execute,
+            shell=self._shell,
             checks_hosts=self._checks_hosts,
             host_probe=self._host_probe,
             due_records=self._due_records,

@@ -10,6 +10,8 @@ from contextlib import closing
 
 import pytest
 
+from oned.controller.drivers.interface import Unreachable
+from oned.controller.key_remover import KeyRemover
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.hosts import ssh_keys
@@ -141,6 +143,27 @@ def test_storage_hosts_cannot_log_in_to_hypervisors_and_lose_their_former_keys(z
         assert zone.accepted("node") == ["onezone:node"]
         assert "onezone:node" in zone.accepted("vault")
         assert "onezone:nas" in zone.file("node", "known_hosts").read_text()
+
+
+async def test_a_check_removes_the_keys_of_machines_without_libvirt(zone):
+    async def shell(name, script):
+        details = zone.ask(None, {"query": "survey", "scripts": {name: script}})["details"]
+        if details["errors"]:
+            raise Unreachable(details["errors"][name])
+        return details["outputs"][name]
+
+    zone.add("node", "new", "nas")
+    zone(ONEADMIN, "one.host.trust", "down", key("down"), False)
+    zone(ONEADMIN, "one.host.allocate", "node", "kvm", "kvm", -1)
+    lines = (f"{key(it)} onezone:{it}\n" for it in ("node", "new", "nas", "down", "$(x)"))
+    zone.file("node").write_text("".join(lines) + f"{key('nas')} mine\n")
+    remover = KeyRemover(shell, 30)
+    for contacted in ({"node", "new", "nas", "down"}, {"node", "down"}):
+        zone.contacted.clear()
+        assert await remover.run("node", ssh_keys.unregistered(zone)) == {"new", "down"}
+        assert zone.contacted == contacted
+        kept = (f"onezone:{it}" for it in ("$(x)", "down", "new", "node"))
+        assert zone.accepted("node") == ["mine", *kept]
 
 
 def test_machines_that_fail_are_listed_and_hold_up_no_other(zone):

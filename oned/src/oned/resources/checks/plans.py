@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from oned.agent.protocol.checks import DatastoreNeed, NetworkNeed, Subjects
 from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH
 from oned.resources.checks import needs
 from oned.resources.checks.needs import OfDatastore, OfNetwork
@@ -157,7 +158,10 @@ class Planner:
         twins = self._devices[host.device] if host.device else ()
         twin = next((self.hosts[twin_id].name for twin_id in twins if twin_id != oid), "")
         needs_device = shared.needs_devices and bool(peers)
-        basis = _digest(shared.digest, subjects, host.name, host.device, bool(twin), needs_device)
+        basis = _digest(
+            *(shared.digest, subjects, host.name, host.device, bool(twin), needs_device),
+            *(host.migration_address, call.has(Level.SAFE_DEFAULTS)),
+        )
         skipped = [f"migration to {others} more hosts of its cluster"] if others else []
         if shared.links_left_out:
             skipped.append(f"{shared.links_left_out} more networks")

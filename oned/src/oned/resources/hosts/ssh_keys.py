@@ -9,6 +9,7 @@ from base64 import b64decode, b64encode
 from hashlib import sha256
 from typing import NamedTuple
 
+from oned.model.tables import rows
 from oned.model.tables.entry import Reader
 from oned.model.tables.table import Table
 
@@ -32,11 +33,19 @@ class HostKey(NamedTuple):
 
 
 HOST_KEYS = Table("host_keys", HostKey, shared=False)
+_UNREGISTERED = rows.loose(
+    HOST_KEYS.name, "SELECT name FROM host_keys WHERE name NOT IN (SELECT name FROM host_pool)"
+)
 
 
 def read_all(reader: Reader) -> dict[str, str]:
     """Return the stored keys by name."""
     return {row.name: row.body for row in HOST_KEYS.find(reader)}
+
+
+def unregistered(reader: Reader) -> list[str]:
+    """Return the names of the machines that have a stored key, and are not hosts."""
+    return [str(name) for (name,) in reader.rows(_UNREGISTERED.sql)]
 
 
 def parse(line: str) -> str | None:

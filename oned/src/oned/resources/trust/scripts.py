@@ -50,6 +50,12 @@ echo {DONE}
 """
 """Creates oneadmin's own key if there is none, and prints the machine's ``Keys``."""
 
+LIST_ACCEPTED = f"""{_BEGIN}
+sed -n 's/.* onezone:/accepts /p' authorized_keys || true
+echo {DONE}
+"""
+"""Prints the names of the machines whose keys the zone has added. ``accepted`` reads them."""
+
 
 class Keys(NamedTuple):
     """The key with which a machine logs in to others, its host keys, and whether it says that
@@ -74,6 +80,12 @@ def collected(output: str) -> Keys | None:
     if not (has_succeeded(output) and keys["login"]):
         return None
     return Keys(keys["login"][0], tuple(keys["host"][:_HOST_KEYS_MAX]), _HAS_LIBVIRT in output)
+
+
+def accepted(output: str) -> set[str]:
+    """Return the names in the output of ``LIST_ACCEPTED``. They are not validated."""
+    lines = (line.partition(" ") for line in output.splitlines())
+    return {name for kind, _, name in lines if kind == "accepts"}
 
 
 def has_succeeded(output: str) -> bool:
