@@ -17,7 +17,8 @@ IO_LIMITS = (
 )
 
 _ALIAS = ("MAC", "VLAN_ID", "BRIDGE", "OPENNEBULA_MANAGED", *BANDWIDTH_LIMITS)
-_LINK = ("VN_MAD", "PHYDEV", "BRIDGE", *FILTERS)
+_LINK = ("VN_MAD", "PHYDEV", "BRIDGE", "FILTER")
+"""OpenNebula also lists the spoofing filters. A tenant may change those of an exclusive link."""
 
 
 def _items(vector: str, *keys: str) -> list[str]:
@@ -46,6 +47,7 @@ IMPLIED = {
     "SAFE_DIRS": "SAFE_ADDRESSES",
     "EMULATOR": "RAW/DATA",
     "VN_MAD": "OVS_FILTERING",
+    "BRIDGE": "BRIDGE_FILTERING",
     **{f"{it}/SECURITY_GROUPS": f"{it}/INHERITED_SECURITY_GROUPS" for it in ("NIC", "NIC_DEFAULT")},
 }
 """Restricting the key also restricts the value, which OpenNebula's lists do not name."""

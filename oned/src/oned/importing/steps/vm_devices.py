@@ -12,20 +12,24 @@ from oned.importing.workspace import NO_ACTION, Workspace
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.datastores import backends
-from oned.resources.networks import filtering, links
+from oned.resources.networks import filtering, links, trunks
 from oned.resources.networks.model import Network
+from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms import attributes, domain
 from oned.resources.vms.adoption import imported
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_groups, nic_links, own_links, security
+from oned.resources.vms.network import nic_filters, nic_groups, nic_links, own_links, security
 
 Items = Mapping[str, str]
 _Notes = Iterator[tuple[str, str]]
 
 _SETTINGS = (*links.LIVE, *BANDWIDTH_LIMITS)
-_MARKS = (nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK, nic_groups.OWN)
+_MARKS = (
+    *(nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK, nic_groups.OWN),
+    *(nic_filters.INHERITED, trunks.UNTAGGED),
+)
 """OneZone's own items in a NIC. They are discarded, since any OpenNebula user could write them."""
 _BOOKKEEPING = {*_MARKS, "VROUTER_AR_ID", "VROUTER_NIC_ID", "VROUTER_UNCOUNTED"}
 _BOOKKEEPING |= {"NAME", "VOLUME_TYPE", *(backend.volume_item for backend in backends.ALL)}
@@ -65,7 +69,8 @@ def derive_nics(space: Workspace, vm: Vm) -> None:
                 space.note(vm, f"{name} {nic['NIC_ID']} {problem}", action)
         if devices != stored:
             bodies.replace(vm.spec, name, devices)
-    nic_groups.store(vm, nic_groups.recognize(space.draft().call, vm, space.held(Network)))
+    networks, groups = space.held(Network), space.held(SecurityGroup)
+    nic_groups.store(vm, nic_groups.recognize(vm, networks, groups.get))
 
 
 def _link(space: Workspace, nic: Items) -> Items:
@@ -142,7 +147,7 @@ def _filter_notes(vm: Vm, nic: Items) -> _Notes:
     wanted = [key for key in filtering.FILTERS if checks.is_yes(nic, key)]
     if wanted and not filtering.is_filtered(nic):
         problem = f"has {_listed(nic, wanted)}, which driver {filtering.driver_of(nic)} ignores"
-        yield problem, "Use a network that filters traffic."
+        yield problem, "After the move, turn on the filtering of its network."
     for alias in vm.spec.vectors("NIC_ALIAS") if wanted else ():
         if alias.get("PARENT_ID") == nic["NIC_ID"] and not security.shares_segment(alias, nic):
             problem = f"has spoofing filters, which block alias {alias['NIC_ID']}"

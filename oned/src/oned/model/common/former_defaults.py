@@ -44,7 +44,7 @@ class FormerDefault[T: PoolObject]:
     model: type[T]
     effect: str
     is_needed: Callable[[Call, T], bool]
-    otherwise: Callable[[T], bool] = lambda _found: False
+    otherwise: Callable[[Call, T], bool] = lambda _call, _found: False
 
     def __post_init__(self) -> None:
         """Register the default. The first of a model adds that pool to the migration."""
@@ -93,19 +93,16 @@ def write(call: Call, found: PoolObject) -> bool:
     if needed:
         found.template.set(ATTRIBUTE, ",".join(sorted(names | needed)))
     unneeded = [it for it in declared if it.name not in names | needed and not found.read_only]
-    changes = [it.otherwise(found) for it in unneeded]
+    changes = [it.otherwise(call, found) for it in unneeded]
     return bool(needed) or any(changes)
 
 
 def check(call: Call, found: PoolObject, old: Template) -> None:
     """Refuse the names that an object lists beyond those in ``old``, if they are unknown.
 
-    Only administrators may add any. An empty list is removed from the object's template.
+    Only administrators may add any.
     """
-    names = listed(found.template)
-    if not names:
-        found.template.remove(ATTRIBUTE)
-    added = names - listed(old)
+    added = listed(found.template) - listed(old)
     if added and not call.caller.is_admin:
         raise unauthorized(
             call.caller.uid, f"Only group oneadmin may add to {ATTRIBUTE}", attribute=ATTRIBUTE

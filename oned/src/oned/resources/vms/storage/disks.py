@@ -19,7 +19,7 @@ from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import forgotten_guests, new_images
-from oned.template import Template
+from oned.template import Template, Vector
 from oned.template.schema import misspelling_hint, nth
 from oned.template.types import bare
 
@@ -254,7 +254,7 @@ def _disk(
 
 def _has_increments(vm: Vm) -> bool:
     """Return True if the VM has incremental backups, or is being created with that mode."""
-    mode = (vm.template.vector("BACKUP_CONFIG") or {}).get("MODE", "")
+    mode = (vm.template.vector("BACKUP_CONFIG") or Vector()).get("MODE", "")
     return vm.backups.is_incremental or vm.backups.chain >= 0 or mode.upper() == "INCREMENT"
 
 
