@@ -72,6 +72,14 @@ async def test_change_whose_place_another_entry_took_was_certainly_not_made(prop
             await done
 
 
+async def test_a_later_term_refutes_later_changes_but_not_those_in_a_snapshot(proposals):
+    (in_snapshot,), (later,) = propose(proposals, first=10), propose(proposals, first=30)
+    proposals.fail(UNKNOWN)
+    applied(proposals, 20, 20, TERM + 1)
+    assert isinstance(later.exception(), NotLeader)
+    assert not in_snapshot.done()
+
+
 async def test_change_that_a_purged_log_says_nothing_about_stays_unknown(proposals):
     (done,) = propose(proposals)
     proposals.fail(UNKNOWN)

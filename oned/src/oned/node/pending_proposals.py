@@ -210,9 +210,9 @@ class PendingProposals:
                 else:
                     proposal.refuse(NotLeader("leadership was lost before this was made"))
         latest = term_at(last) or 0
-        for waiting in self._undecided.values():
+        for index, waiting in self._undecided.items():
             for proposal in waiting:
-                if proposal.term < latest:
+                if index > last and proposal.term < latest:  # A snapshot may hold earlier ones.
                     proposal.refuse(NotLeader("a later leader lacks this change"))
 
     def fail(self, in_flight: ProposalError) -> None:
