@@ -62,7 +62,7 @@ MUTANTS = (
     _mutant(
         "lost-reply-is-a-failure",
         "A forwarded call that may have run is not reported as failed.",
-        *(_FORWARDING, "if error.may_have_run:", "if False:"),
+        *(_FORWARDING, "if error.may_have_run and not is_inquiry:", "if False:"),
     ),
     _mutant(
         "answered-before-it-is-copied",

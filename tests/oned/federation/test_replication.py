@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from oned import fsck
 from oned.api.ldap_logins import DirectoryLogins
+from oned.federation import forwarding
 from oned.model.accounts import services
 from oned.model.calls.failures import Failure
 from oned.model.federation import log
@@ -81,10 +82,12 @@ async def test_a_partition_costs_only_shared_writes(world):
     world.isolate(slave)
     await asyncio.sleep(10)
     slave.fail_over()
-    started = world.sources.now()
-    with pytest.raises(Refused, match=r"Nothing was changed: .* zone 0, .*unavailable: no route"):
-        await add_user(slave, "bob")
-    assert world.sources.now() - started < 0.2
+    # A new leader first allows for an election in the master zone, too.
+    for seconds in (forwarding.ELECTION_SECONDS + 0.2, 0.2):
+        started = world.sources.now()
+        with pytest.raises(Refused, match=r"Nothing was changed: .* zone 0, .*available: no route"):
+            await add_user(slave, "bob")
+        assert world.sources.now() - started < seconds
     assert await slave("vm.allocate", "CPU=1 MEMORY=1", True, session=ALICE) == 0
     assert slave.rows("SELECT user_oid FROM user_quotas") == [(2,)]
     await master("user.delete", 2)

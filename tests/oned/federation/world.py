@@ -230,14 +230,15 @@ class Zone:
 
         self.fail_over(load)
 
-    async def answer(self, method, *arguments, session=None):
+    async def answer(self, method, *arguments, session=None, key=None):
         """Return the response to a call."""
         body = xmlrpc.client.dumps((session or self.session, *arguments), f"one.{method}").encode()
         work = Work(self.services.turns.account(None))
-        return await self.services.turns.run(work, self.dispatcher.answer(Envelope(body, work)))
+        envelope = Envelope(body, work, key=key)
+        return await self.services.turns.run(work, self.dispatcher.answer(envelope))
 
-    async def __call__(self, method, *arguments, session=None):
-        response = await self.answer(method, *arguments, session=session)
+    async def __call__(self, method, *arguments, session=None, key=None):
+        response = await self.answer(method, *arguments, session=session, key=key)
         succeeded, value, *_ = xmlrpc.client.loads(response)[0][0]
         if not succeeded:
             raise Refused(value)

@@ -8,11 +8,10 @@ revokes access, this zone stores it as a denial, which takes effect here and is 
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from oned.base.constants import HOLD_SECONDS
 from oned.base.errors import NotLeader, OutcomeUnknown, ProposalError
 from oned.federation.denials import Denials
 from oned.federation.master import Master
@@ -25,6 +24,7 @@ from oned.model.calls.failures import (
     Code,
     Failure,
     FailureKind,
+    Leaderless,
     lost,
     transient,
     zone_disabled,
@@ -56,6 +56,11 @@ CALLS_EACH = 16
 ELECTION_SECONDS = 3.0
 """How long after its last contact the master is expected back. Later calls fail at once."""
 
+REPEAT_SECONDS = 8.0
+"""How long after its start a call that may have run is still repeated. A follower waits for 10."""
+REPEATS_MAX = 2
+"""How often a call that may have run is sent again. It may be what makes the leaders fail."""
+
 _ATTEMPTS = 3
 _AGAIN_SECONDS = 0.1
 _LATE = "The master zone has made the change, but this zone does not show it yet."
@@ -64,7 +69,29 @@ _HOLD_SECONDS_MAX = 5.0
 
 
 class _Unreachable(Failure):
-    """The master has not answered. The kind says whether it may have run the call."""
+    """The call has not reached the master."""
+
+
+@dataclass(slots=True)
+class _Sending:
+    """What the attempts of one call share.
+
+    Attributes:
+        epoch: that of the latest attempt.
+        is_bound: an attempt may have run, and only that epoch's master would have the receipt.
+        refusal: the latest failure with which the master has answered.
+    """
+
+    key: str
+    epoch: Epoch | None = None
+    is_bound: bool = False
+    refusal: Failure | None = None
+
+    def go_to(self, epoch: Epoch | None) -> None:
+        """Note the next attempt's epoch, or None for this zone. Refuse if it could run twice."""
+        if self.is_bound and epoch != self.epoch:
+            raise Failure(Code.INTERNAL, "The master has changed")
+        self.epoch = epoch
 
 
 class _MasterDisabled(Failure):
@@ -110,12 +137,21 @@ class Forwarding:
         """
         services = self._services
         key = once.key if once else receipts.dated(services.now(), services.sources.token(8))
+        own = services.membership
+        if once and own.is_slave and not _has_receipts(own.epoch):
+            if authenticate().via != "console":
+                text = f"An {receipts.HEADER} works once all zones of the federation know it"
+                raise Failure(Code.ACTION, text, attribute=receipts.ATTRIBUTE)
         is_denial = denials.is_denial(method.name, arguments)
         forward = self._revoke if is_denial else self._hold
-        return await forward(method, arguments, authenticate, key)
+        return await forward(method, arguments, authenticate, _Sending(key))
 
     async def _hold(
-        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller], key: str
+        self,
+        method: Method,
+        arguments: list[Any],
+        authenticate: Callable[[], Caller],
+        sending: _Sending,
     ) -> bytes | None:
         """Do what ``_forward`` does, and repeat it while the master may be electing a leader.
 
@@ -123,34 +159,44 @@ class Forwarding:
         """
         services = self._services
         now = services.sources.now
-        first = services.membership.epoch
+        started = now()
         unknown = None
+        losses = 0
         deadline = None
         caller = authenticate()
         while True:
             try:
                 # The first attempt may have ended the session. The master checks the user.
                 check = (lambda: caller) if unknown else authenticate
-                return await self._forward(method, arguments, check, key)
-            except (_Unreachable, NotLeader) as failure:
-                if isinstance(failure, NotLeader):
-                    raise unknown or failure from None
-                if failure.kind is FailureKind.UNKNOWN and not unknown:
-                    unknown, deadline = failure, now() + HOLD_SECONDS
+                return await self._forward(method, arguments, check, sending)
+            except NotLeader:
+                if unknown:  # With a key of its sender, the next leader can repeat it.
+                    raise Leaderless(unknown) from None
+                raise
+            except Failure as failure:
+                if failure.kind is FailureKind.UNKNOWN:
+                    losses += 1
+                    if losses > REPEATS_MAX or not _has_receipts(sending.epoch):
+                        raise
+                    unknown, sending.is_bound = failure, True
+                    deadline = max(deadline or 0.0, started + REPEAT_SECONDS)
+                elif failure.kind is FailureKind.REFUSED:
+                    is_final = failure is sending.refusal and failure.code != Code.AUTHENTICATION
+                    raise (failure if is_final else unknown or failure) from None
+                elif not (unknown or isinstance(failure, _Unreachable)):
+                    raise
                 since = self._slave.failed_since if self._slave.error else now()
                 deadline = deadline or since + ELECTION_SECONDS
-                await asyncio.sleep(_AGAIN_SECONDS)
-                epoch = services.membership.epoch
-                has_receipts = epoch and first and first.level >= membership.SAFE_DEFAULTS
-                if now() >= deadline or (unknown and not (has_receipts and epoch == first)):
+                if now() >= deadline:
                     raise unknown or failure from None
-            except Failure as failure:
-                if unknown and failure.kind is FailureKind.TRANSIENT:
-                    raise unknown from None
-                raise
+            await asyncio.sleep(_AGAIN_SECONDS)
 
     async def _revoke(
-        self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller], key: str
+        self,
+        method: Method,
+        arguments: list[Any],
+        authenticate: Callable[[], Caller],
+        sending: _Sending,
     ) -> bytes | None:
         """Forward a call that revokes access. Return the response, or None if it must run here.
 
@@ -162,7 +208,7 @@ class Forwarding:
         stamp = changes.read(revocations.new_stamp)
         local = replace(method, handler=partial(method.handler, prepared=stamp), at_master=False)
         try:
-            response = await self._forward(method, arguments, authenticate, key, stamp)
+            response = await self._forward(method, arguments, authenticate, sending, stamp)
         except Failure as failure:
             is_refused = failure.kind is FailureKind.REFUSED
             if (is_refused and not isinstance(failure, _MasterDisabled)) or not self._may_deny():
@@ -193,7 +239,7 @@ class Forwarding:
         method: Method,
         arguments: list[Any],
         authenticate: Callable[[], Caller],
-        key: str,
+        sending: _Sending,
         stamp: str = "",
     ) -> bytes | None:
         """Send a call to the master and return its response, or None if this zone is no slave.
@@ -204,24 +250,37 @@ class Forwarding:
         for _ in range(_ATTEMPTS):
             await self._wait_for_handover()
             if not self._services.membership.is_slave:
+                sending.go_to(None)
                 return None
             async with self._place(authenticate()):
-                if (epoch := await self._contact(method)) is None:
+                sending.go_to(epoch := await self._contact(method))
+                if epoch is None:
                     return None
                 await self._deliver_denials(epoch, method, arguments)
-                prepared = stamp or await self._prepare(method, arguments, authenticate)
-                reply = await self._send(
-                    epoch, method, arguments, authenticate(), prepared, key=key
-                )
+                send = partial(self._send, epoch, method, arguments, key=sending.key)
+                try:
+                    prepared = stamp or await self._prepare(method, arguments, authenticate)
+                except Failure as failure:
+                    if failure.kind is not FailureKind.REFUSED or not _has_receipts(epoch):
+                        raise
+                    # An earlier attempt may have passed this check, and run.
+                    reply = await send(authenticate(), "", is_inquiry=True)
+                    if isinstance(reply, Failed) and reply.code == Code.NO_EXISTS:
+                        sending.refusal = failure
+                        raise
+                else:
+                    reply = await send(authenticate(), prepared)
             match reply:
                 case Done():
                     return await self._answer(reply)
                 case Failed() if reply.reason_code == ReasonCode.ZONE_DISABLED:
-                    raise _MasterDisabled(epoch)
+                    sending.refusal = _MasterDisabled(epoch)
+                    raise sending.refusal
                 case Failed():
                     failure = received(reply.code, reply.text, reply.kind, reply.attribute)
                     failure.object_id = reply.object_id
                     failure.reason = reply.reason or reply.text
+                    sending.refusal = failure
                     raise failure
                 case OtherEpoch(epoch=heard):
                     await self._peers.observe(heard)
@@ -344,6 +403,7 @@ class Forwarding:
         prepared: str,
         *,
         key: str,
+        is_inquiry: bool = False,
     ) -> Reply:
         """Send a call to the master once, with its secrets decrypted, and return the reply.
 
@@ -361,15 +421,17 @@ class Forwarding:
             caller=caller,
             secrets=self._peers.changes.read(secrets.in_texts, texts),
             prepared=prepared,
-            key=key if epoch.level >= membership.SAFE_DEFAULTS else "",
+            key=key if _has_receipts(epoch) else "",
+            is_inquiry=is_inquiry,
         )
         try:
             return await self._peers.call(epoch.master, request, ANSWER_SECONDS)
         except LinkError as error:
-            if error.may_have_run:
-                text = lost(f"the master zone did not answer ({error})", writes=True).text
-                raise _Unreachable(Code.INTERNAL, text, kind=FailureKind.UNKNOWN) from None
+            if error.may_have_run and not is_inquiry:
+                raise lost(f"the master zone did not answer ({error})", writes=True) from None
             raise _unavailable(epoch, str(error)) from None
+        except (Failure, ProposalError) as error:
+            raise lost(f"the master's reply was not accepted ({error})", writes=True) from None
 
     async def _answer(self, done: Done) -> bytes:
         """Wait until the master's change is replicated here, and return the master's response.
@@ -389,6 +451,11 @@ class Forwarding:
         if await self._peers.wait_until(is_shown, COPY_SECONDS):
             return with_warnings(done.response, done.warnings)
         return with_warnings(done.response, (*done.warnings, _LATE))
+
+
+def _has_receipts(epoch: Epoch | None) -> bool:
+    """Return True if the master of ``epoch`` stores a receipt for each call that has a key."""
+    return epoch is not None and epoch.level >= membership.SAFE_DEFAULTS
 
 
 def _unavailable(epoch: Epoch, reason: str) -> Failure:

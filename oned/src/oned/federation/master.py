@@ -300,10 +300,12 @@ class Master:
 
             Raises ``Failure`` if the user no longer has access.
             """
-            if method.name in _INTERNAL:
+            if request.method in _INTERNAL:
                 return SERVER
             return serving.caller_now(services.database.reader, request.caller, zone_id)
 
+        if request.is_inquiry:
+            method, arguments = Method.internal("inquire", _no_receipt), []
         call = method, arguments, authenticate(), authenticate
         changes = self._changes
         response = await (changes.carry_out_once(*call, once) if once else changes.carry_out(*call))
@@ -320,3 +322,8 @@ class Master:
         if not method.at_master:
             raise action_error(f"{name} runs in the caller's own zone")
         return method
+
+
+def _no_receipt(_call: Call) -> str:
+    """Fail an inquiry. A receipt would have ended it before this handler."""
+    raise Failure(Code.NO_EXISTS, "The call has no receipt")

@@ -123,6 +123,7 @@ class Forward(_Message, frozen=True, kw_only=True):
     Attributes:
         prepared: the answer of the method's ``prepare``, if it has one.
         key: the call's idempotency key, from the federation's level ``SAFE_DEFAULTS`` on.
+        is_inquiry: only answer from the key's receipt, and fail with NO_EXISTS if there is none.
     """
 
     method: str
@@ -131,6 +132,7 @@ class Forward(_Message, frozen=True, kw_only=True):
     secrets: Secrets = {}
     prepared: str = ""
     key: str = ""
+    is_inquiry: bool = False
 
 
 class Cleanup(_Message, frozen=True, kw_only=True):
