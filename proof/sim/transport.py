@@ -17,7 +17,7 @@ import aiohttp
 from multidict import CIMultiDict
 
 from oned.api import attempts
-from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
+from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, TERM_HEADER, Forwarder
 from oned.api.steps.request import Envelope
 from oned.base.background import Supervisor
 from oned.base.errors import PeerError
@@ -219,6 +219,7 @@ class Session:
             hops=int(headers.get(HOPS_HEADER, "0")),
             linearizable=headers.get("X-One-Consistency") == "linearizable",
             key=headers.get(receipts.HEADER),
+            term=int(headers.get(TERM_HEADER, "0")),
         )
         answered = CIMultiDict[str]()
 

@@ -13,6 +13,7 @@ from oned.base import constants
 from oned.base.clock_and_rng import SYSTEM
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import levels
+from oned.model.tables.entry import Change
 from oned.raft.types import NO_SERVER, Configuration, Role, ServerId
 from oned.resources.accounts import receipts
 from oned.transactions import receipt_trimming
@@ -205,6 +206,33 @@ async def test_a_followers_call_outlives_a_frozen_leader(zone, database, commits
     zone.elect(successor, unaware=[0])
     assert (await waiting, documents(database)) == ((True, 0), ["a"])
     zone.change.set_result(None)
+
+
+@pytest.mark.parametrize("key", ["k", receipts.dated(2_000_000_000, "0" * 16)])
+@pytest.mark.parametrize("number", [0, 1])
+async def test_each_server_names_the_header_that_its_level_refuses(zone, database, key, number):
+    """A follower must not leave that to its leader, which may run the former release."""
+    database.apply(Change(levels.reached(8)))
+    if number:
+        await zone.servers[0].stop()
+    url = f"http://127.0.0.1:{zone.servers[number].port}/RPC2"
+    body = xmlrpc.client.dumps((ONEADMIN, "lab"), "one.group.allocate")
+    async with aiohttp.request("POST", url, data=body, headers={receipts.HEADER: key}) as reply:
+        assert reply.headers["X-One-Attribute"] == receipts.HEADER
+
+
+async def test_a_refusal_is_not_final_while_the_lost_attempt_may_still_run(zone, database):
+    dispatcher = zone.servers[0].internals.dispatcher
+    answer = dispatcher.answer
+
+    async def disconnect(envelope):
+        dispatcher.answer = answer
+        envelope.connection.transport.abort()
+        return b""
+
+    dispatcher.answer = disconnect
+    assert "Outcome unknown" in (await send(zone.servers[1], "document.delete", 7))[1]
+    assert "Error getting" in (await send(zone.servers[1], "document.delete", 7))[1]
 
 
 async def test_a_call_waits_for_an_election_but_not_for_a_lost_quorum(zone, database, monkeypatch):

@@ -30,6 +30,9 @@ from oned.transactions.keyed_semaphores import KeyedSemaphores
 HOPS_HEADER = "X-One-Hops"
 """Counts how often a call was forwarded, to stop loops."""
 
+TERM_HEADER = "X-One-Term"
+"""The only term in which a forwarded write may run, because its sender repeats it in later ones."""
+
 CONSISTENCY_HEADER = "X-One-Consistency"
 LINEARIZABLE = "linearizable"
 """The caller requires a linearizable read. The header is forwarded with the call."""
@@ -199,6 +202,7 @@ class Forwarder:
         is_repeatable: bool = False,
         client: str = "",
         key: str = "",
+        term: int = 0,
     ) -> bytes:
         """Send a call to ``endpoint``, and return the response unchanged.
 
@@ -213,6 +217,7 @@ class Forwarder:
             is_repeatable: it also ends the wait for a frozen one.
             client: the client's signed address, from ``Clients.vouch``.
             key: the call's idempotency key.
+            term: the value of ``TERM_HEADER``, or 0.
 
         Raises:
             Leaderless: there is no answer. Its kind says whether a write may have run.
@@ -225,6 +230,8 @@ class Forwarder:
             headers[CLIENT_HEADER] = client
         if key:
             headers[receipts.HEADER] = f'"{key}"'
+        if term:
+            headers[TERM_HEADER] = str(term)
         attempt = partial(Attempt, is_replaced, is_repeatable=is_repeatable)
         timeout = self._slow_timeout if is_slow else self._timeout
         post = partial(self._post, writes=writes, data=body, headers=headers, timeout=timeout)

@@ -22,6 +22,7 @@ from oned.api.forwarding import (
     LINEARIZABLE,
     NOT_RUN_HEADER,
     STALE,
+    TERM_HEADER,
 )
 from oned.api.long_answers import Streamed
 from oned.api.services import Services
@@ -212,6 +213,7 @@ class HttpCalls:
                 body,
                 work,
                 hops=_hops(headers.get(HOPS_HEADER)),
+                term=_term(headers.get(TERM_HEADER, "")),
                 linearizable=consistency == LINEARIZABLE,
                 stale=consistency == STALE,
                 connection=protocol,
@@ -301,6 +303,11 @@ class HttpCalls:
 def _response(answer: bytes) -> web.Response:
     """Wrap an encoded answer in an HTTP response, with headers for its failure or warnings."""
     return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=headers_of(answer))
+
+
+def _term(text: str) -> int:
+    """Return the term in an ``X-One-Term`` header, or 0 if there is none."""
+    return int(text[:20]) if text.isascii() and text.isdigit() else 0
 
 
 def _hops(text: str | None) -> int:

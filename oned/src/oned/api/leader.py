@@ -17,7 +17,7 @@ from oned.raft.types import NO_SERVER, Member, Role
 
 _POLL_SECONDS = 0.02
 _WAIT_SECONDS = 1.0
-_AGAIN_SECONDS = 0.1
+AGAIN_SECONDS = 0.1
 _SLOW_DISKS_SECONDS = 1.5
 """The disk delay from which every call gets the long timeout, as it may queue behind others."""
 
@@ -50,7 +50,7 @@ class Leader:
         status = self._database.status()
         return status.term, status.leader_id
 
-    async def wait(self, deadline: float, *, patience: float = _AGAIN_SECONDS) -> bool:
+    async def wait(self, deadline: float, *, patience: float = AGAIN_SECONDS) -> bool:
         """Wait for a new leader, or ``patience`` seconds for the present one. False on a timeout.
 
         Slow disks prolong the wait, as they prolong an election.

@@ -365,6 +365,11 @@ def write_failure(text: str, code: int, object_id: int = -1) -> bytes:
     return write_answer((False, text, code, object_id, Int64(-1)))
 
 
+def fails_with(response: bytes, code: int) -> bool:
+    """Return True if ``write_failure`` has encoded ``response`` with ``code`` and no object."""
+    return response.endswith(write_failure("@", code).partition(b"@")[2])
+
+
 def write_answer(value: Answer) -> bytes:
     """Encode a response that holds only ``value``, without OpenNebula's result array around it."""
     return "".join((_PARAM, _write(value), _PARAM_END)).encode()

@@ -189,14 +189,23 @@ class Changes:
     ) -> bytes:
         """Do what ``carry_out`` does, or return the answer of an earlier call with the same key.
 
-        If that call is still in progress, this one waits for it.
+        If that call is still in progress, this one waits for it. A refusal needs a confirmed
+        leader, because a deposed one may lack the receipt.
         """
+        database = self.services.database
         self.receipts.added[caller.uid] += 1
         async with self._keys[caller.uid, once.slot]:
+            term = database.term
             try:
                 return await self.carry_out(method, arguments, caller, authenticate, once)
             except AlreadyDone as done:
                 return self.repeat(done)
+            except Failure as failure:
+                if failure.kind is FailureKind.REFUSED and not database.leads(is_confirmed=True):
+                    await database.read_barrier()
+                    if database.term != term:
+                        raise NotLeader("leadership was lost before the refusal") from None
+                raise
 
     def repeat(self, done: AlreadyDone) -> bytes:
         """Encode the answer that a receipt holds."""
@@ -468,9 +477,9 @@ class Changes:
         """
         services = self.services
         database = self.services.database
-        if not database.leads():
-            raise NotLeader("leadership was lost while the call waited")
         term = database.term
+        if not database.leads() or (once and once.term not in (0, term)):
+            raise NotLeader("leadership was lost while the call waited")
         zone = services.zone.value
         own = zone.membership
         if (level_change := database.level_change()) is not None:

@@ -145,4 +145,5 @@ class Execution:
 
 
 def _once(request: Request, arguments: list[Any]) -> receipts.Once:
-    return receipts.Once(request.key, request.method.name, arguments, request.session or "")
+    session, term = request.session or "", request.envelope.term
+    return receipts.Once(request.key, request.method.name, arguments, session, term)

@@ -23,6 +23,7 @@ class Envelope(Struct, frozen=True):
         is_chunked: a streamed response uses chunked encoding, which HTTP/1.0 lacks.
         is_vouched: it has the signature of a server, which has authenticated and forwarded it.
         key: its ``Idempotency-Key`` header, if it has one.
+        term: the only one in which it may run, or 0. Its sender then does the holding.
     """
 
     body: bytes
@@ -35,6 +36,7 @@ class Envelope(Struct, frozen=True):
     is_chunked: bool = True
     is_vouched: bool = False
     key: str | None = None
+    term: int = 0
 
 
 class Request(Struct):
@@ -48,6 +50,8 @@ class Request(Struct):
         parts: the fingerprint that the parts named by a console's call must have, or "".
         deadline: until when it is held for a leader; 0 before it first had to wait.
         lost: how often it was sent to a leader that may have run it, and did not answer.
+        lost_in: the term in which the last such attempt was forwarded, or 0.
+        sent_in: the same for the current attempt.
     """
 
     name: str
@@ -59,6 +63,8 @@ class Request(Struct):
     parts: str = ""
     deadline: float = 0.0
     lost: int = 0
+    lost_in: int = 0
+    sent_in: int = 0
 
     @property
     def needs_linearizable_read(self) -> bool:

@@ -1,14 +1,17 @@
 """Step 3 of an XML-RPC call: runs it here, forwards it to the leader, or holds it for the next one.
 
-A forwarded write gets an idempotency key, so it can be sent again when its answer is lost.
+A forwarded write gets an idempotency key, so it can be sent again when its answer is lost. Each
+attempt is valid in one term only: a refusal leaves no receipt, so nothing else would stop a former
+leader that wakes up from passing its stale attempt on.
 """
 
 import math
 from contextlib import nullcontext, suppress
 
-from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, Forwarder
+from oned.api import xmlrpc
+from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, TERM_HEADER, Forwarder
 from oned.api.freshness import Tables
-from oned.api.leader import Leader
+from oned.api.leader import AGAIN_SECONDS, Leader
 from oned.api.services import Services
 from oned.api.steps.request import Request
 from oned.base import constants
@@ -16,14 +19,22 @@ from oned.base.errors import NotLeader, OutcomeUnknown
 from oned.fitness import problem_list
 from oned.fitness.impairments import DATABASE
 from oned.fitness.overview import Overview
-from oned.model.access.callers import Caller
+from oned.model.access.callers import SERVER, Caller
 from oned.model.calls import failures
-from oned.model.calls.failures import Failure, FailureKind, Leaderless, internal_error, transient
+from oned.model.calls.failures import (
+    Code,
+    Failure,
+    FailureKind,
+    Leaderless,
+    internal_error,
+    transient,
+)
 from oned.model.calls.registry import Where
 from oned.model.calls.replies import FailedReply
 from oned.raft.types import RaftStatus, Role
 from oned.resources.accounts import receipts
 from oned.transactions.effects import PassToNewLeader
+from oned.transactions.readers import Current
 
 SUCCESSOR_TIMEOUT_SECONDS = 3.0
 """How long a former leader holds a forwarded call. After that its sender holds it."""
@@ -115,13 +126,15 @@ class Routing:
         services = self._services
         method = request.method
         envelope = request.envelope
-        if method.writes and not request.key and self._keeps_receipts(request):
-            request.key = receipts.dated(services.now(), services.sources.token(8))
+        if method.writes:
+            self._prepare_write(request)
         term = self._database.term
         async with nullcontext() if payer is None else self._forwarder.turn(payer, term):
-            if envelope.hops >= HOPS_MAX or (leader := self._leader.followed()) is None:
+            may_pass = envelope.hops < HOPS_MAX and not envelope.term
+            if not may_pass or (leader := self._leader.followed()) is None:
                 raise Leaderless(transient(failures.NO_LEADER))
             reign = self._leader.reign()
+            request.sent_in = reign[0]
             is_repeatable = self._is_repeatable(request)
             response = await self._forwarder.forward(
                 leader.endpoint,
@@ -135,17 +148,44 @@ class Routing:
                 is_repeatable=is_repeatable and method.name != "one.zone.transferleader",
                 client=services.clients.vouch(envelope.work.address),
                 key=request.key,
+                term=reign[0] if method.writes and is_repeatable else 0,
             )
-        if isinstance(response, FailedReply) and response.kind is not FailureKind.REFUSED:
-            await self._check_failure(request, response.kind, reign, is_repeatable=is_repeatable)
+        if isinstance(response, FailedReply):
+            await self._check_failure(request, response, reign, is_repeatable=is_repeatable)
         return response
 
+    def _prepare_write(self, request: Request) -> None:
+        """Give a write a key before it is forwarded, or check that it can keep its client's.
+
+        Raises:
+            Failure: the leader may ignore the key, or the client may have repeated the call
+                elsewhere, as after this server was frozen.
+        """
+        services = self._services
+        envelope = request.envelope
+        if not request.key and self._keeps_receipts(request):
+            request.key = receipts.dated(services.now(), services.sources.token(8))
+        elif envelope.key is not None and not envelope.hops:
+            if _has_left(request):
+                raise transient("Cannot process request, the client has closed its connection")
+            if services.zone.value.level < receipts.RECEIPTS.level:
+                receipts.require_level(services.call(request.name, SERVER, Current(services)))
+
     async def _check_failure(
-        self, request: Request, kind: FailureKind, reign: tuple[int, int], *, is_repeatable: bool
+        self, request: Request, reply: FailedReply, reign: tuple[int, int], *, is_repeatable: bool
     ) -> None:
-        """Raise ``Leaderless`` unless a leader's failure of this ``kind`` is the true answer."""
-        if kind is FailureKind.TRANSIENT:
-            if request.lost or self._leader.reign() != reign:
+        """Return if a leader's failure is the true answer.
+
+        Raises:
+            Leaderless: the call is worth another attempt.
+            Failure: a repetition was refused, but the lost attempt may have run, or still may.
+        """
+        if reply.kind is FailureKind.REFUSED:
+            is_open = request.lost_in == reign[0] or xmlrpc.fails_with(reply, Code.AUTHENTICATION)
+            if request.lost and is_open:
+                raise failures.lost("an answer was lost, and the repetition refused", writes=True)
+        elif reply.kind is FailureKind.TRANSIENT:
+            if request.lost or self._leader.reign() != reign or reply.attribute == TERM_HEADER:
                 raise Leaderless(transient(failures.NO_LEADER))
         elif is_repeatable:
             if self._leader.reign() == reign:
@@ -169,11 +209,18 @@ class Routing:
             raise internal_error(failures.TOO_HEAVY) from None
         if failure.kind is FailureKind.UNKNOWN:
             request.lost += 1
+            request.lost_in = request.sent_in
             if request.lost > REPEATS_MAX or not self._is_repeatable(request):
                 raise failure from None
+        status = self._database.status()
+        if envelope.term and (status.term != envelope.term or status.role is Role.FOLLOWER):
+            failure.attribute = f"/{TERM_HEADER}"
+            raise failure from None
         if not request.deadline:
             request.deadline = self._deadline(request)
-        if not await self._leader.wait(request.deadline) or _has_left(request):
+        patience = 0.0 if request.sent_in not in (0, status.term) else AGAIN_SECONDS
+        request.sent_in = 0
+        if not await self._leader.wait(request.deadline, patience=patience) or _has_left(request):
             raise failure from None
 
     def _deadline(self, request: Request) -> float:

@@ -33,6 +33,8 @@ from oned.model.tables.table import Table
 from oned.template import types
 
 HEADER = "Idempotency-Key"
+ATTRIBUTE = f"/{HEADER}"
+"""Names the header in a failure, whatever parameters the method has."""
 KEY_LENGTH_MAX = 255
 
 KEY = r"[0-9]{10}-[0-9a-f]{16}"
@@ -122,6 +124,15 @@ def dated(now: int, digits: str) -> str:
     return f"{now:010}-{digits}"
 
 
+def require_level(call: Call) -> None:
+    """Raise ``Failure`` if the zone may have a server that ignores ``HEADER``."""
+    try:
+        call.require(Level.SAFE_DEFAULTS, f"An {HEADER}")
+    except Failure as failure:
+        failure.attribute = ATTRIBUTE
+        raise
+
+
 def first_id(answer: object) -> int:
     """Return the first word of a call's ``answer`` as an integer, or -1 if it is not one."""
     return _ID.read(str(answer).partition(" ")[0], -1)
@@ -135,13 +146,15 @@ class Once:
         method: its name.
         arguments: as they were sent.
         session: with which a repetition can still get the answer if the call has ended it.
+        term: the only Raft term in which this attempt may run, or 0.
     """
 
-    __slots__ = ("_call", "_session", "key", "slot")
+    __slots__ = ("_call", "_session", "key", "slot", "term")
 
     def __init__(
-        self, key: str, method: str, arguments: Sequence[object], session: str = ""
+        self, key: str, method: str, arguments: Sequence[object], session: str = "", term: int = 0
     ) -> None:
+        self.term = term
         self.key = key
         self.slot = key if _DATED.fullmatch(key) else _HASHED + _hash(key).hex()[:32]
         self._call = _hash(repr((key, method, *arguments)))
@@ -153,12 +166,8 @@ class Once:
         Raises:
             Failure: the key was used for another call, or the zone cannot tell whether it was.
         """
-        if self.slot != self.key and not call.has(Level.SAFE_DEFAULTS):
-            try:
-                call.require(Level.SAFE_DEFAULTS, f"An {HEADER}")
-            except Failure as failure:
-                failure.attribute = HEADER
-                raise
+        if self.slot != self.key or call.author.via != "console":
+            require_level(call)
         receipt = _find(call.reader, call.author.uid, self.slot, call.now, call.has(RECEIPTS.level))
         if receipt is None:
             return
@@ -169,7 +178,7 @@ class Once:
                 raise self._opened(receipt, secret)
         if call.reader.cipher is None:
             raise transient("Cannot process request, the leader lacks the zone's one_key")
-        raise Failure(Code.ACTION, REUSED, attribute=HEADER)
+        raise Failure(Code.ACTION, REUSED, attribute=ATTRIBUTE)
 
     def after_logout(self, call: Call, uid: int) -> AlreadyDone | None:
         """Return the answer if this very call has a receipt, although its session is invalid now.
