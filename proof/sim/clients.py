@@ -3,10 +3,13 @@
 import asyncio
 import xmlrpc.client
 from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 
 import aiohttp
 
+from oned.model.calls.failures import FailureKind
+from oned.model.calls.replies import KIND_HEADER
+from oned.resources.accounts import receipts
 from proof.chaos.clients import DEADLINE_SECONDS, HEADERS, Answer, Client, Keys, Records, understood
 from proof.linearizability import Outcome
 from proof.sim.transport import Session
@@ -15,6 +18,7 @@ if TYPE_CHECKING:
     from proof.sim.world import World
 
 KEYS = 2
+ATTEMPTS = 3
 PAUSE_SECONDS = 0.5
 """The longest a client rests between two calls."""
 
@@ -35,16 +39,46 @@ class SimCaller:
 
     async def call(self, endpoint: str, method: str, *arguments: Any) -> Answer:
         """One call, tried once."""
+        answer, _ = await self.send(endpoint, method, arguments)
+        return answer
+
+    async def send(
+        self, endpoint: str, method: str, arguments: tuple[Any, ...], key: str = ""
+    ) -> tuple[Answer, bool]:
+        """Send a call once. Return its answer, and whether it is final: success or a refusal."""
         body = xmlrpc.client.dumps((self._credentials, *arguments), method).encode()
+        headers = HEADERS | {receipts.HEADER: key} if key else HEADERS
         try:
-            async with self._http.post(endpoint, data=body, headers=HEADERS) as response:
-                return understood(await response.read())
+            async with self._http.post(endpoint, data=body, headers=headers) as response:
+                kind = response.headers.get(KIND_HEADER, FailureKind.REFUSED)
+                return understood(await response.read()), kind == FailureKind.REFUSED
         except _NO_CONNECTION:
-            return Answer(Outcome.FAILED, None, "no connection")
+            return Answer(Outcome.FAILED, None, "no connection"), False
         except TimeoutError:
-            return Answer(Outcome.UNKNOWN, None, "no answer in time")
+            return Answer(Outcome.UNKNOWN, None, "no answer in time"), False
         except aiohttp.ClientError, OSError:
-            return Answer(Outcome.UNKNOWN, None, "connection lost")
+            return Answer(Outcome.UNKNOWN, None, "connection lost"), False
+
+
+class RepeatingCaller(SimCaller):
+    """Gives half of the writes a key, and repeats them at any server until an answer is final."""
+
+    @override
+    async def call(self, endpoint: str, method: str, *arguments: Any) -> Answer:
+        chance = self._world.chance("repetitions")
+        if method.endswith(".info") or chance.random() < 0.5:
+            return await super().call(endpoint, method, *arguments)
+        key = chance.randbytes(8).hex()
+        unknown = None
+        for _ in range(ATTEMPTS):
+            answer, is_final = await self.send(endpoint, method, arguments, key)
+            if is_final:
+                # A server whose tables are behind refuses the header without a look for a receipt.
+                return (unknown or answer) if receipts.HEADER in answer.text else answer
+            if answer.outcome is Outcome.UNKNOWN:
+                unknown = answer
+            endpoint = chance.choice(self.endpoints)
+        return unknown or answer
 
 
 class Crowd:
@@ -60,24 +94,24 @@ class Crowd:
         self._asked: list[asyncio.Task[Any]] = []
         self._count, self._begun = after, 0
 
-    def client(self) -> Client:
+    def client(self, caller: SimCaller | None = None) -> Client:
         """One more client, which does nothing by itself."""
         self._count += 1
         world = self._world
         return Client(
             self._count,
-            self.caller,
+            caller or self.caller,
             self.records,
             world.seed,
             clock=lambda: world.agenda.now,
             pause_seconds=PAUSE_SECONDS,
         )
 
-    def start(self, work: tuple[str, ...]) -> None:
+    def start(self, work: tuple[str, ...], caller: SimCaller | None = None) -> None:
         """Start one client for each of these workloads."""
         for kind in work:
             keys = self._keys.setdefault(kind, Keys(self.caller, kind, KEYS))
-            self.begin(self.client().run(kind, keys, self._stopping))
+            self.begin(self.client(caller).run(kind, keys, self._stopping))
 
     def begin(self, work: Coroutine[Any, Any, None]) -> None:
         """Start a background task that ``done`` waits for."""

@@ -15,6 +15,7 @@ from unittest.mock import patch
 from oned.storage import server_state
 from proof.linearizability import Outcome
 from proof.sim import decoded, faults, liveness
+from proof.sim.clients import RepeatingCaller
 from proof.sim.limits import set_limits
 from proof.sim.logs import configure_logs
 from proof.sim.machine import PRETENDED
@@ -22,7 +23,7 @@ from proof.sim.rules import Broken, Violation
 from proof.sim.scenarios import SCENARIOS as OTHERS
 from proof.sim.scenarios.upgrades import downgrade_at_the_last_moment
 from proof.sim.trial import CONVERGE_SECONDS, HOSTILE_SECONDS, Fault, Trial
-from proof.sim.world import OldWorld, World
+from proof.sim.world import SESSION, OldWorld, World
 
 SCENARIOS = {**liveness.SCENARIOS, **OTHERS}
 SCENARIOS_A_SEED = 3
@@ -161,7 +162,7 @@ def in_parallel[A, R](work: Callable[[A], R], items: Iterable[A], jobs: int) -> 
 def _live(trial: Trial, plan: Sequence[Fault], drawn: Sequence[str], seconds: float) -> None:
     faults.set_clocks(trial)
     trial.world.network.is_proxied = trial.world.chance("proxies").random() < 0.5
-    trial.crowd.start(WORK)
+    trial.crowd.start(WORK, RepeatingCaller(trial.world, SESSION))
     trial.suffer(plan, faults.KINDS, seconds)
     trial.heal()
     trial.wait(CONVERGE_SECONDS, trial.has_leader, "a leader is elected")

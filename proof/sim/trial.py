@@ -1,6 +1,7 @@
 """The operations and queries on a world that faults, scenarios and runs use."""
 
 import random
+import re
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ RETRY_SECONDS = 0.2
 ANSWERED_SECONDS = 8.0
 """Longer than a client's timeout."""
 
+_REGISTER_WRITE = re.compile(r"<VALUE><!\[CDATA\[(\d+x\d+)\]")
 
 type Stop = Callable[[], object]
 type Begin = Callable[["Trial", random.Random], Stop | None]
@@ -307,6 +309,11 @@ class Trial:
         for wrong in judgement.allocated(records.allocations, documents):
             self.world.rules.broken("outcomes are honest", wrong)
         committed = b"".join(self.world.rules.ledger.data)
+        effects = Counter(str(name) for name, _ in rows if str(name).startswith("allocated-"))
+        effects.update(_REGISTER_WRITE.findall(committed.decode()))
+        for effect, count in effects.items():
+            if count > 1:
+                self.world.rules.broken("a write takes effect once", f"{effect}: {count} times")
         for operation in (*records.registers, *records.sets):
             if operation.outcome is Outcome.FAILED and operation.argument:
                 if f"[{operation.argument}]".encode() in committed:

@@ -41,6 +41,8 @@ CHANGES = "oned.transactions.changes"
 FACTS = "oned.transactions.readers"
 HOLDS = "oned.transactions.reservations"
 FORWARDING = "oned.api.forwarding"
+ROUTE = "oned.api.steps.route"
+RECEIPTS = "oned.resources.accounts.receipts"
 SERVER_STATE = "oned.storage.server_state"
 
 AGENT = "oned.agent.agent"

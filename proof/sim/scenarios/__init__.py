@@ -13,6 +13,7 @@ from proof.sim.scenarios import (
     logs,
     members,
     reads,
+    repetitions,
     snapshots,
     strangers,
 )
@@ -25,6 +26,7 @@ SCENARIOS: dict[str, Callable[[Trial], None]] = {
     **logs.SCENARIOS,
     **members.SCENARIOS,
     **reads.SCENARIOS,
+    **repetitions.SCENARIOS,
     **snapshots.SCENARIOS,
     **strangers.SCENARIOS,
 }
