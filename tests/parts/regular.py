@@ -57,7 +57,7 @@ SYSTEM = (
             "tests/oned/federation/",
             "tests/oned/fitness/test_hosts.py",
             "tests/oned/importing/",
-            *files("tests/oned/node", "own_writes snapshot_streams peer_calls"),
+            *files("tests/oned/node", "own_writes snapshot_streams peer_calls onegate_failover"),
             "tests/oned/node/test_replaced_server_returns.py",
             *files("tests/releases", "public_names released zone_config"),
             "tests/oned/api/test_xmlrpc_codec.py",

@@ -72,7 +72,7 @@ async def test_the_slaves_own_check_does_not_refuse_a_repetition(world):
     _, slave = await world.federate(2)
     host = await slave("host.allocate", "node", "kvm", "kvm", -1)
     alice = f"1{await add_user(slave, 'alice'):08x}"
-    await slave("acl.addrule", alice, "2000400000000", "7", "400000000")
+    await slave("acl.addrule", alice, "2800400000000", "7", "400000000")
     on_hosts = await slave("acl.addrule", alice, "2400000000", "7", "400000000")
     add_host = partial(slave, "vdc.addhost", 0, 100, host, session=ALICE)
     assert await add_host(key="k") == 0

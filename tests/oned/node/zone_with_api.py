@@ -12,6 +12,7 @@ from lab.processes import free_ports
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.config import Config
+from oned.config.settings import OneGateSettings
 from oned.node import Node
 from oned.raft.types import Member, ServerId
 from tests.oned.node.zone_of_nodes import Zone
@@ -23,8 +24,10 @@ LINEARIZABLE = {"X-One-Consistency": "linearizable"}
 class ZoneWithApi(Zone):
     """As ``Zone``; ``calls`` has the methods that each server answered."""
 
-    def __init__(self, directory: Path, **options) -> None:
+    def __init__(self, directory: Path, *, has_onegate: bool = False, **options) -> None:
         super().__init__(directory, **options)
+        self.has_onegate = has_onegate
+        self.onegates: dict[str, str] = {}
         self.api_ports: dict[str, int] = {}
         self.apis: dict[str, ApiServer] = {}
         self.calls: dict[str, list[tuple[str, str]]] = {}
@@ -39,6 +42,10 @@ class ZoneWithApi(Zone):
         self.api_ports.setdefault(name, free_ports(1)[0])
         node = await super().start(name, seed=seed)
         config = replace(Config(), port=self.api_ports[name], listen_address="127.0.0.1")
+        if self.has_onegate:
+            (port,) = free_ports(1)
+            self.onegates[name] = f"http://127.0.0.1:{port}"
+            config = replace(config, onegate=OneGateSettings(self.onegates[name], port=port))
         calls = self.calls.setdefault(name, [])
         metrics = Metrics()
         metrics.call = lambda method, outcome, _: calls.append((method, outcome))
@@ -64,8 +71,8 @@ class ZoneWithApi(Zone):
 
 
 @asynccontextmanager
-async def running_zone_with_api(directory: Path, servers: int = 3):
-    zone = ZoneWithApi(directory)
+async def running_zone_with_api(directory: Path, servers: int = 3, **options):
+    zone = ZoneWithApi(directory, **options)
     try:
         await zone.start("server-0", seed=True)
         for number in range(1, servers):
