@@ -197,6 +197,30 @@ def test_a_guest_sends_only_its_own_arp_and_no_other_frames(lan: Lan) -> None:
 
 
 @pytest.mark.parametrize("prefix", [V4], ids=["v4"])
+def test_an_untagged_guest_sends_no_tags_even_without_the_ip_filter(lan: Lan) -> None:
+    lan.ports[TAP]["is_untagged"] = True
+    lan.load(f"{OUT}ALL", checks_sources=False)
+    source, target = lan.wire(lan.guest), lan.wire(lan.peer)
+    for tags in ("", "81000000", "81000007", "88a80007", "8100000081000007"):
+        payload = datagram(lan.ip(GUEST), lan.ip(PEER), 1, f"with {tags}.".encode())
+        source.send(octets(EVERYONE + mac(GUEST) + tags + "0800") + payload)
+        assert receives(target, payload, is_expected=not tags) == (not tags), tags
+
+
+@pytest.mark.parametrize("prefix", [V4], ids=["v4"])
+def test_no_tag_hides_a_packet_for_the_hosts_vxlan_port(lan: Lan) -> None:
+    lan.load(f"{OUT}ALL", checks_sources=False)
+    source, tunnel, other = lan.wire(lan.guest), lan.bind(HOST, 8472), lan.bind(HOST, 1)
+    host = lan.host.run("ip", "-brief", "link", "show", "br0").split()[2]
+    source.send(frame(host, mac(GUEST), 0x0800, datagram(lan.ip(GUEST), lan.ip(HOST), 1, b"x")))
+    assert receives(other, b"x", is_expected=True)
+    packet = datagram(lan.ip(GUEST), lan.ip(HOST), 8472, b"inner")
+    for vlans in ((), (0,), (0, 0), (0, 0, 0)):
+        source.send(frame(host, mac(GUEST), 0x0800, packet, *vlans))
+        assert not receives(tunnel, b"inner", is_expected=False), vlans
+
+
+@pytest.mark.parametrize("prefix", [V4], ids=["v4"])
 def test_dhcp_needs_no_rule(lan: Lan) -> None:
     client = lan.guest.bind("0.0.0.0", 68)
     server = lan.peer.bind("0.0.0.0", 67)

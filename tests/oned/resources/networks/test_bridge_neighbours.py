@@ -157,3 +157,17 @@ def test_a_large_network_reads_the_same_whatever_its_text_looks_like(inventory):
         network.ranges.remove(network.find_range(3))
         network.find_range(4).size = 9
     assert (lazy, lazy.body()) == (whole, whole.body())
+
+
+@pytest.mark.parametrize(
+    ("gateway", "taken"),
+    [
+        ("GATEWAY=192.0.2.1", "AR=[TYPE=IP4, IP=192.0.2.1, SIZE=2]"),
+        ("GATEWAY6=2001:db8::1", static("2001:db8::1")),
+    ],
+)
+def test_a_tenant_cannot_lease_the_gateway_of_a_neighbour(bridge, gateway, taken):
+    bridge.others(f"{gateway} AR=[TYPE=IP4, IP=192.0.2.100, SIZE=9]")
+    with pytest.raises(Failure, match="would overlap the gateway of virtual network"):
+        bridge.own(taken)
+    assert bridge.own("AR=[TYPE=IP4, IP=192.0.2.2, SIZE=2]")

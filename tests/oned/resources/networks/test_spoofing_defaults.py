@@ -165,3 +165,29 @@ def test_a_port_is_a_trunk_only_when_asked(zone, text, trunks, first):
     (nic,) = zone.order().order["work"]["nics"]
     assert nic["tags"]["trunks"] == trunks
     assert zone.domain().xpath(".//vlan/tag/@id") == [first]
+
+
+@pytest.mark.parametrize(
+    ("link", "is_untagged"),
+    [
+        (SHARED, True),
+        ("VN_MAD=bridge PHYDEV=eth1", True),
+        (f"{SHARED} FILTER_MAC_SPOOFING=NO", True),
+        (f"{SHARED} FORMER_DEFAULTS=SPOOFING", False),
+        ("VN_MAD=dummy BRIDGE=br1 VLAN_TAGGED_ID=5-9", False),
+        ("VN_MAD=bridge", False),
+        (OWN, False),
+    ],
+)
+def test_a_linux_bridge_passes_tags_only_if_asked_or_if_they_stay_inside(zone, link, is_untagged):
+    zone.shared(f"{link} {ETHER}")
+    zone.start(NIC)
+    assert zone.ruleset()["ports"]["one-0-0"].get("is_untagged", False) == is_untagged
+
+
+def test_a_running_guest_loses_its_tags_with_the_former_default(zone):
+    zone.shared(f"{SHARED} {ETHER} FORMER_DEFAULTS=SPOOFING")
+    zone.start(NIC)
+    zone.update('FORMER_DEFAULTS=""')
+    zone.settle()
+    assert zone.ruleset()["ports"]["one-0-0"]["is_untagged"]

@@ -41,6 +41,8 @@ _ND_TARGET = "@th,64,128"
 """The address in a neighbour advertisement. Before 1.0.3, nft cannot concatenate a raw payload."""
 _NEIGHBOURS = "nd-neighbor-solicit, nd-neighbor-advert"
 _REPORTS = "mld-listener-report, mld2-listener-report"
+_TAGS = "{ 0x8100, 0x88a8 }"
+"""The types of VLAN tags. ``ether type`` sees the outer tag, and ``meta protocol`` the next one."""
 
 _BRIDGE_CHAINS = f"""
 chain check_mac {{
@@ -81,6 +83,7 @@ chain always_out {{
 }}
 chain arrival {{
     type filter hook prerouting priority -200
+    iifname @untagged ether type {_TAGS} drop
     iifname @mac_checked jump check_mac
     iifname @ip_checked jump check_ip
     {_UNMARK}
@@ -97,6 +100,7 @@ chain to_guest {{
 chain to_host {{
     type filter hook input priority -200
     iifname "one-*" udp dport {{ 4789, 8472 }} drop comment "no way into other tenants' VXLANs"
+    iifname "one-*" meta protocol {_TAGS} drop comment "a second tag would hide that port"
     iifname vmap @taps_out
 }}
 chain from_host {{
@@ -184,6 +188,8 @@ def _sources(ports: Mapping[str, Port]) -> Iterator[str]:
         "set mac_checked", "type ifname", (tap for tap in ports if ports[tap]["macs"])
     )
     yield _collection("set ip_checked", "type ifname", (tap for tap in ports if ports[tap]["ips"]))
+    untagged = (tap for tap in ports if ports[tap].get("is_untagged"))
+    yield _collection("set untagged", "type ifname", untagged)
     macs = (f"{tap} . {_word(mac)}" for tap, port in ports.items() for mac in port["macs"])
     yield _collection("set macs", "type ifname . ether_addr", macs)
     ips = [(tap, ip_address(_word(ip))) for tap, port in ports.items() for ip in port["ips"]]

@@ -170,10 +170,13 @@ def _tunnels(host_macs: list[str]) -> Iterator[_Flow]:
     """Yield the flows that drop VXLAN packets from guests to the host.
 
     Otherwise a guest could reach other tenants' VXLANs. Multicast and broadcast destinations are
-    covered too, because the host accepts those frames.
+    covered too, because the host accepts those frames. So are frames with a second VLAN tag, behind
+    which the switch sees no port, while the host removes any number of priority tags.
     """
     for mac in (*map(_mac, host_macs), _GROUP_MACS) if host_macs else ():
-        for match in (f"{udp},udp_dst={it}" for udp in ("udp", "udp6") for it in _VXLAN_PORTS):
+        outer = "vlan_tci=0x1000/0x1fff," if mac == _GROUP_MACS else ""  # Trunks may use QinQ.
+        matches = [f"{udp},udp_dst={it}" for udp in ("udp", "udp6") for it in _VXLAN_PORTS]
+        for match in (*matches, *(f"{outer}dl_type={it}" for it in ("0x8100", "0x88a8"))):
             yield _STATE, 4, f"{_WAY}={_OUT},dl_dst={mac},{match}", "drop"
 
 

@@ -43,7 +43,7 @@ class Port(_PortOptions):
         is_on_switch: its bridge is one of Open vSwitch.
         has_vlans: its network names VLANs that the guest tags itself.
         peers: a key of the rule set's ``peers``. Everything from those MAC addresses is let in.
-        is_untagged: it is in no VLAN, so the switch would expose a tag behind a priority tag.
+        is_untagged: it is in no VLAN, so a tag of its own would take the guest into one.
     """
 
     bridge: str

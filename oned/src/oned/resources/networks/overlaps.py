@@ -1,11 +1,12 @@
 """Keeps a tenant's address ranges out of the other networks on the same bridge.
 
 Leases are unique only within a network. With an overlapping range, a tenant could lease the IP and
-MAC address of somebody else's VM. Administrators may create overlaps.
+MAC address of somebody else's VM, or of its gateway. Administrators may create overlaps.
 """
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from functools import partial
 from itertools import accumulate
 from typing import NamedTuple
@@ -19,10 +20,12 @@ from oned.resources.networks import bridges, ipv6, links
 from oned.resources.networks.drivers import OPEN_VSWITCH
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import PARENT, Range
+from oned.template import types
 
 RANGES_EACH = 10_000
 """One user's share of a bridge. A call that adds addresses there compares all of them."""
 
+_GATEWAYS = {"GATEWAY": ("IP", types.IP4), "GATEWAY6": ("IP6", types.IP6)}
 _PARENT_NETWORK = BodyPath(Network.KIND, "PARENT_NETWORK_ID")
 _PARENT_RANGE = BodyPath(Network.KIND, f"AR_POOL/AR/{PARENT}")
 
@@ -117,6 +120,14 @@ def _spans(of: Range) -> Iterator[_Span]:
             yield _Span(*derived, of.id)
 
 
+def _gateways(network: Network, part: Range) -> Iterator[_Span]:
+    """Yield a span for each gateway of a range. A malformed one is skipped."""
+    for name, text in network.attributes(part.id, _GATEWAYS).items():
+        kind, parser = _GATEWAYS[name]
+        with suppress(ValueError):
+            yield _Span(kind, (address := int(parser.parse(text))), address + 1, part.id)
+
+
 def _compare(
     call: Call, *, bridge: str, gains: list[_Gain], others: list[int], uid: int
 ) -> Steps[int]:
@@ -141,13 +152,15 @@ def _compare(
         count += len(taken) if other.uid == uid and not other.is_reservation else 0
         for tag, part in taken:
             yield QUERY
-            if (range_id := index.overlapping(_spans(part), tag)) is not None:
-                raise unauthorized(
-                    call.caller.uid,
-                    f"Address range {range_id} would overlap virtual network {oid} on"
-                    f" bridge {bridge}. Only group oneadmin may do that",
-                    attribute="AR/IP",
-                )
+            gateways = _gateways(other, part) if other.uid != uid else ()
+            for what, spans in (("", _spans(part)), ("the gateway of ", gateways)):
+                if (range_id := index.overlapping(spans, tag)) is not None:
+                    raise unauthorized(
+                        call.caller.uid,
+                        f"Address range {range_id} would overlap {what}virtual network {oid} on"
+                        f" bridge {bridge}. Only group oneadmin may do that",
+                        attribute="AR/IP",
+                    )
     return count
 
 

@@ -1,11 +1,11 @@
-"""Keeps an Open vSwitch port without VLAN settings from being a trunk of all VLANs."""
+"""Keeps a port without VLAN settings from being a trunk of all VLANs."""
 
 from collections.abc import Mapping
 
 from oned.model.calls.call import Call
 from oned.model.common.former_defaults import FormerDefault
 from oned.resources.networks import links, updates
-from oned.resources.networks.drivers import OPEN_VSWITCH
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, VLAN_LISTS
 from oned.resources.networks.model import Network
 
 UNTAGGED = "UNTAGGED_ONLY"
@@ -16,6 +16,15 @@ def lacks_vlans(link: Mapping[str, str]) -> bool:
     """Return True if a link or NIC is on Open vSwitch, and names no VLAN."""
     is_on_switch = link.get("BRIDGE_TYPE") == OPEN_VSWITCH
     return is_on_switch and not (link.get("VLAN_ID") or link.get("VLAN_TAGGED_ID"))
+
+
+def passes_tags(link: Mapping[str, str]) -> bool:
+    """Return True if a link's Linux bridge would, unasked, pass a guest's tags to other VLANs.
+
+    A VLAN or VXLAN device keeps them inside the network.
+    """
+    driver = DRIVERS.get(link.get("VN_MAD", ""))
+    return driver is not None and not driver.ids and not any(map(link.get, VLAN_LISTS))
 
 
 def _has_trunks(call: Call, network: Network) -> bool:

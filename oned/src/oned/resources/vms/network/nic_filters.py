@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from oned.model.calls.call import Call
 from oned.model.common import checks
 from oned.model.tables.levels import Level
-from oned.resources.networks import links, spoofing, tenancy
+from oned.resources.networks import links, spoofing, tenancy, trunks
 from oned.resources.networks.filtering import FILTERS, IP_FILTER
 from oned.resources.networks.model import Network
 from oned.resources.networks.spoofing import SPOOFING
@@ -41,6 +41,19 @@ def inherited(call: Call, network: Network, vm: Vm, nic: Items, given: Items) ->
     return items
 
 
+def untagged(call: Call, network: Network, nic: Items) -> dict[str, str]:
+    """Return a copy of a linked NIC, with UNTAGGED_ONLY if nothing else holds it to its VLAN.
+
+    That is so on a plain Linux bridge without the IP filter, which drops tagged frames too.
+    The network's own host-only bridge leads to no other VLAN.
+    """
+    if checks.is_yes(nic, IP_FILTER) or not trunks.passes_tags(nic):
+        return dict(nic)
+    if SPOOFING.applies(call, network) or tenancy.is_exclusive(call, network, nic):
+        return dict(nic)
+    return {**nic, trunks.UNTAGGED: "YES"}
+
+
 def updated(call: Call, network: Network, vm: Vm, nic: Items) -> dict[str, str]:
     """Return a copy of a NIC or alias with the current filters of its network.
 
@@ -52,7 +65,7 @@ def updated(call: Call, network: Network, vm: Vm, nic: Items) -> dict[str, str]:
         return dict(nic)
     own = own_items(nic, hardware.section(vm, "NIC_DEFAULT"))
     rest = checks.given(nic, without=(INHERITED, *nic.get(INHERITED, "").split()))
-    return inherited(call, network, vm, rest, own)
+    return untagged(call, network, inherited(call, network, vm, rest, own))
 
 
 def own_items(nic: Items, defaults: Items) -> dict[str, str]:

@@ -186,8 +186,8 @@ def uplink(nic: Items) -> Uplink | None:
 
 
 def is_untagged(nic: Items) -> bool:
-    """Return True if a NIC's Open vSwitch port passes only untagged frames, and is in no VLAN."""
-    return trunks.UNTAGGED in nic and trunks.lacks_vlans(nic)
+    """Return True if a NIC's port passes only untagged frames, and is in no VLAN."""
+    return trunks.UNTAGGED in nic and (trunks.lacks_vlans(nic) or trunks.passes_tags(nic))
 
 
 def tags(nic: Items) -> Tags | None:

@@ -219,7 +219,8 @@ def _nic(
     nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
     nic = nic_groups.resolved(draft.call, network, _leased(draft, network, vm, nic), given)
     nic = nic_filters.inherited(draft.call, network, vm, nic, given)
-    return nic_links.inherited(draft.call, network, nic, given)
+    nic = nic_links.inherited(draft.call, network, nic, given)
+    return nic_filters.untagged(draft.call, network, nic)
 
 
 def release(draft: Draft, vm: Vm) -> None:

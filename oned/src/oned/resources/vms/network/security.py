@@ -140,8 +140,8 @@ def _port(vm: Vm, nic: Items) -> Port:
     if filtering.is_on_switch(nic):
         port["is_on_switch"] = True
         port["has_vlans"] = any(map(nic.get, drivers.VLAN_LISTS))
-        if nic_links.is_untagged(nic):
-            port["is_untagged"] = True
+    if nic_links.is_untagged(nic):
+        port["is_untagged"] = True
     return port
 
 
