@@ -683,9 +683,11 @@ FORMER_DEFAULTS = Problem(
     "former_defaults",
     Severity.NOTICE,
     Subject.OBJECTS,
-    "A network or security group keeps an unsafe default from before an upgrade or import",
+    "An object keeps an unsafe default from before an upgrade or import, or a VM's console has its"
+    " former owner's password",
     f"Check that its guests do not depend on it ({cite('networks#former-defaults')}). Then end it:"
-    " echo 'FORMER_DEFAULTS=\"\"' | onevnet update ID --append, or the same with onesecgroup.",
+    " echo 'FORMER_DEFAULTS=\"\"' | onevnet update ID --append, or the same with onesecgroup."
+    " For a VM: onevm poweroff ID, and then onevm resume ID.",
 )
 
 _RUNBOOKS = {impairments.DATABASE.name: "OneZoneDatabaseTrouble"}

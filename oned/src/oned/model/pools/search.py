@@ -47,6 +47,11 @@ def matching[T: PoolObject](
             yield candidate
 
 
+def may_contain(*words: str) -> str:
+    """Return an SQL condition that skips the bodies without any of these constant words."""
+    return "(" + " OR ".join(f"instr(body, '{word}')" for word in words) + ")"
+
+
 def windows(
     reader: Reader, kind: Kind, text: str, other_text: str
 ) -> Iterator[tuple[int, list[tuple[int, int, str]]]]:

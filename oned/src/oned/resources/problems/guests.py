@@ -15,6 +15,7 @@ from oned.resources.problems.affected import Affected
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.attributes.schedules import BACKUP
 from oned.resources.vms.backups.rows import FAILURES
+from oned.resources.vms.machine import consoles
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
 
@@ -103,6 +104,14 @@ def of_former_defaults(
         text = f"keeps unsafe defaults: {', '.join(default.name for default in kept)}"
         cause = " ".join(default.effect for default in kept)
         yield Affected(problems.FORMER_DEFAULTS, noun, found.oid, text, cause)
+
+
+def of_vm_console(_call: Call, body: str) -> Iterator[Affected]:
+    """Yield a problem if others can open a running VM's console until its next boot."""
+    if reason := consoles.exposure(body):
+        oid = _HEAD.read(body)[0]
+        cause = f"{reason} Run onevm poweroff {oid}, and then onevm resume {oid}."
+        yield Affected(problems.FORMER_DEFAULTS, "vm", oid, "has an exposed console", cause)
 
 
 def of_network(call: Call, body: str) -> Iterator[Affected]:

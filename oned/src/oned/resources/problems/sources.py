@@ -10,6 +10,7 @@ from functools import partial
 
 from oned.fitness import problems
 from oned.model.calls.call import Call
+from oned.model.pools import search
 from oned.model.pools.objects import Kind
 from oned.model.vm_states import State
 from oned.resources.datastores.model import Datastore
@@ -23,6 +24,7 @@ from oned.resources.problems.affected import Affected
 from oned.resources.secgroups.model import ERRORS, SecurityGroup
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups.rows import FAILURES
+from oned.resources.vms.machine.hardware import KNOWN
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
 
@@ -37,6 +39,10 @@ _VM_CODES = ", ".join(sorted(str(state.value) for state in {*guests.FAILED_STATE
 _FAILED_OR_PENDING = (
     f"SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE oid {_AMONG}"
     f" AND (+state, +lcm_state) IN (VALUES {_VM_CODES})"
+)
+_LISTENING = (
+    f"SELECT oid FROM vm_pool WHERE oid {_AMONG} AND (+state, +lcm_state) = {State.RUNNING.value}"
+    f" AND {search.may_contain('LISTEN', KNOWN)}"
 )
 _MISSED = (
     f"SELECT vm FROM {SCHEDULES.name} WHERE vm {_AMONG} AND message != ''"
@@ -80,6 +86,7 @@ ALL = (
     Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),
     Source(images.Image.KIND, guests.of_image),
     Source(Vm.KIND, guests.of_vm_state, suspects=_FAILED_OR_PENDING),
+    Source(Vm.KIND, guests.of_vm_console, suspects=_LISTENING),
     Source(Vm.KIND, guests.of_vm_schedules, {SCHEDULES.name: "vm", FAILURES.name: "vm"}, _MISSED),
 )
 

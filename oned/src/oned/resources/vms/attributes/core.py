@@ -53,6 +53,7 @@ _GRAPHICS: Fields = {
     "PORT": Integer(5900, 65535),
     "PASSWD": TEXT,
     "GENERATED_PASSWD": TEXT,
+    "KNOWN_TO_FORMER_OWNER": TEXT,
     "RANDOM_PASSWD": BOOLEAN.lenient("YES"),
 }
 _DISK: Fields = {

@@ -40,7 +40,7 @@ _OF_SERVER = re.compile(
 )
 _ITEMS_OF_SERVER = {
     "OS": re.compile("|".join((*hardware.INTERNAL_ITEMS, "AS_WRITTEN", r"\w+_DS_\w+"))),
-    "GRAPHICS": re.compile(f"PORT|{hardware.GENERATED_PASSWORD}"),
+    "GRAPHICS": re.compile("|".join(("PORT", *hardware.CONSOLE_ITEMS))),
     "CONTEXT": re.compile(r"DISK_ID|VMID|ONEGATE_ENDPOINT|VROUTER_\w+|PCI\d+_\w+"),
     "VMGROUP": re.compile("VMGROUP_NAME"),
 }

@@ -14,7 +14,7 @@ from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.contextualization import context
 from oned.resources.vms.definition import spec, spellings, tpm_changes
 from oned.resources.vms.lifecycle import Role, Run
-from oned.resources.vms.machine import firmware, hardware, uuids
+from oned.resources.vms.machine import consoles, firmware, hardware, uuids
 from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import disks, file_images
 from oned.template import Template, Vector
@@ -158,9 +158,7 @@ def _set_machine(run: Run, merged: Template) -> None:
     sealing.unseal(run.call, Vm.KIND, scratch.template)
     run.warn(*hardware.warnings(scratch.template))
     hardware.resolve(scratch, run.call.fresh)
-    generated = hardware.section(vm, "GRAPHICS").get(hardware.GENERATED_PASSWORD)
-    if generated and (graphics := hardware.section(scratch, "GRAPHICS")):  # The guest may have it.
-        scratch.spec.set("GRAPHICS", Vector({**graphics, hardware.GENERATED_PASSWORD: generated}))
+    consoles.carry_over(vm, scratch)
     _copy(scratch.spec, vm.spec, _MACHINE)
     internal = {key: system.get(key, "") for key in hardware.INTERNAL_ITEMS}
     internal |= {key: value for key, value in system.items() if key.startswith(_FIXED)}

@@ -7,7 +7,9 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common.ownership import CHOWNED
 from oned.model.tables import series
+from oned.resources.networks import tenancy
 from oned.resources.vms.history import lines, transitions
+from oned.resources.vms.machine import consoles
 from oned.resources.vms.model import Vm
 
 _NEW_OWNER = "new owner is "
@@ -20,8 +22,13 @@ _LAST_OF_OTHERS = (
 
 @CHOWNED.of(Vm)
 def _begin_ownership(draft: Draft, vm: Vm) -> None:
-    """If the VM has another user, mark that in its log, and forget its last command."""
-    if vm.uid != draft.call.view(Vm, vm.oid).uid:
+    """If the VM has another user, mark that in its log, and forget its last command.
+
+    Its console gets another password at the next boot, unless the former owner is an administrator.
+    """
+    if vm.uid != (former := draft.call.view(Vm, vm.oid).uid):
+        if tenancy.is_tenant(draft.call, former):
+            consoles.mark_as_known(vm)
         vm.spec.remove("QEMU_GA_EXEC")
         transitions.log(draft, vm, "I", _NEW_OWNER + vm.uname)
 

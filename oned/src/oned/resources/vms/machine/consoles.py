@@ -3,6 +3,10 @@
 If its template asks for another address than loopback, it gets a *generated password* at boot.
 That is an item of its own, because Terraform would keep trying to remove a PASSWD that it has not
 set. Sunstone asks for a VM's decrypted form, in which it is PASSWD.
+
+A password that the server chose is replaced at the first boot after a change of owner. Until then
+the console is *exposed*, like one that has run without a password since before an upgrade: QEMU
+cannot give a password to a console that started without one.
 """
 
 from base64 import urlsafe_b64encode
@@ -11,13 +15,14 @@ from hashlib import sha256
 from ipaddress import ip_address
 
 from oned.model.calls.call import Call
+from oned.model.common import checks
 from oned.model.pools import markup, xml
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import at_rest
 from oned.resources.hosts.model import Host
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.machine.defaults import Defaults
-from oned.resources.vms.machine.hardware import GENERATED_PASSWORD
+from oned.resources.vms.machine.hardware import GENERATED_PASSWORD, KNOWN
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
@@ -25,6 +30,8 @@ _LOOPBACK = "127.0.0.1"
 _GRAPHICS = BodyPath(Vm.KIND, "TEMPLATE/GRAPHICS")
 _OWN = BodyPath(None, "PASSWD")
 _GENERATED = BodyPath(None, GENERATED_PASSWORD)
+_LISTEN = BodyPath(None, "LISTEN")
+_KNOWN = BodyPath(None, KNOWN)
 
 
 def random_password(call: Call, use: str) -> str:
@@ -34,13 +41,50 @@ def random_password(call: Call, use: str) -> str:
 
 
 def protect(call: Call, vm: Vm, host_id: int) -> None:
-    """Give the VM a generated password, if its console would otherwise be open on this host."""
-    graphics = hardware.section(vm, "GRAPHICS")
+    """Give the VM a generated password, if its console would otherwise be open on this host.
+
+    Also replaces a generated or random password that a former owner knows.
+    """
+    graphics: Mapping[str, str] = hardware.section(vm, "GRAPHICS")
+    if KNOWN in graphics:
+        graphics = checks.given(graphics, without=hardware.CONSOLE_ITEMS)
+        if checks.is_yes(graphics, "RANDOM_PASSWD"):
+            graphics = {**graphics, "PASSWD": random_password(call, f"console of {vm.oid}")}
+        vm.spec.set("GRAPHICS", Vector(graphics))
     if not graphics or graphics.get("PASSWD") or _generated(graphics):
         return
     if _is_public({**Defaults(call, vm, call.view(Host, host_id)).vector("GRAPHICS"), **graphics}):
         password = random_password(call, f"console of {vm.oid}")
         vm.spec.set("GRAPHICS", Vector({**graphics, GENERATED_PASSWORD: password}))
+
+
+def mark_as_known(vm: Vm) -> None:
+    """Have a password that the server chose replaced at the VM's next boot."""
+    graphics = hardware.section(vm, "GRAPHICS")
+    if GENERATED_PASSWORD in graphics or checks.is_yes(graphics, "RANDOM_PASSWD"):
+        vm.spec.set("GRAPHICS", Vector({**graphics, KNOWN: "YES"}))
+
+
+def carry_over(vm: Vm, updated: Vm) -> None:
+    """Copy the server's items of a console into its updated form, since the guest may have them.
+
+    A new PASSWD ends the need to replace the password that a former owner knows.
+    """
+    old, new = (hardware.section(it, "GRAPHICS") for it in (vm, updated))
+    is_replaced = KNOWN in old and new.get("PASSWD", "") not in ("", old.get("PASSWD"))
+    kept = {key: old[key] for key in hardware.CONSOLE_ITEMS if key in old}
+    if new and kept and not is_replaced:
+        updated.spec.set("GRAPHICS", Vector({**new, **kept}))
+
+
+def exposure(body: str) -> str:
+    """Return why the console in a running VM's XML is exposed, as a sentence; "" if it is not."""
+    graphics = next(_GRAPHICS.elements(body), "")
+    if not (_GENERATED.text(graphics) or _is_public({"LISTEN": _LISTEN.text(graphics)})):
+        return ""
+    if _KNOWN.text(graphics):
+        return "A former owner knows its password."
+    return "" if _OWN.text(graphics) or _GENERATED.text(graphics) else "It has no password."
 
 
 def secured(graphics: Mapping[str, str]) -> dict[str, str]:

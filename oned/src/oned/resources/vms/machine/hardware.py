@@ -34,7 +34,9 @@ VNC_PASSWORD_BYTES = 8
 PASSWORD_BYTES = {"VNC": VNC_PASSWORD_BYTES, "SPICE": 59}
 
 GENERATED_PASSWORD = "GENERATED_PASSWD"  # noqa: S105  # a name
-"""The item of GRAPHICS that only the server sets: see ``consoles``."""
+KNOWN = "KNOWN_TO_FORMER_OWNER"
+CONSOLE_ITEMS = (GENERATED_PASSWORD, KNOWN)
+"""The items of GRAPHICS that only the server sets: see ``consoles``."""
 
 _SECRET = ("PASSWD", "RANDOM_PASSWD", GENERATED_PASSWORD)
 
@@ -452,7 +454,8 @@ def complete_graphics(values: dict[str, str], random_password: str) -> None:
     if values.get("TYPE", "NONE") == "NONE":
         values.clear()
         return
-    values.pop(GENERATED_PASSWORD, None)
+    for key in CONSOLE_ITEMS:
+        values.pop(key, None)
     if at_rest.is_sealed(values.get("PASSWD", "")):
         values["PASSWD"] = random_password
     elif checks.is_yes(values, "RANDOM_PASSWD"):
