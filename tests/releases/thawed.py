@@ -4,6 +4,7 @@ import re
 import time
 
 import pytest
+from lxml import etree
 
 from oned.model.tables.levels import LATEST
 from tools.releases.frozen import answers, zones
@@ -34,10 +35,12 @@ CHANGED = {
         r"^alice:\w{6} user.info .*/LOGIN_TOKEN\S*/TOKEN: '(\w{7})\w+' is now '\1\*+'",
     ],
     "0.7": [
+        # ``assert_safe_defaults`` checks what takes the place of each of these.
         # Backup settings that nobody has chosen, or that a job has copied into its VM, are removed.
-        r"/BACKUP_VOLATILE: 'NO' is now ('YES'|None)",
-        r"/BACKUPJOB\S*/TEMPLATE/FS_FREEZE: 'NONE' is now None",
-        r"/BACKUP_CONFIG/KEEP_LAST: '2' is now None",
+        r"/VM\S*/BACKUPS/BACKUP_CONFIG/(BACKUP_VOLATILE: 'NO' is now 'YES'|KEEP_LAST: .* None)$",
+        r"/BACKUPJOB\S*/TEMPLATE/(BACKUP_VOLATILE: 'NO'|FS_FREEZE: 'NONE') is now None",
+        # A named group lists the VMs for which no host enforces it as outdated.
+        r"(secgroup.info \[|/SECURITY_GROUP\[)[1-9].*/(UPDATED|OUTDATED)_VMS\b.* is now None",
         # A VM on an unfiltered network is no longer listed as having its group's rules.
         r"secgroup(pool)?.info \[(-2|100), .*(\[100\]|SECURITY_GROUP)/(UPDATED|OUTDATED)_VMS",
     ],
@@ -107,6 +110,53 @@ def assert_answers(client, release, recorded, *excused):
     of_each_kind = {re.sub(r"\d+|'.*", "", line.partition(" /")[2]): line for line in lines}
     if lines:
         pytest.fail("\n".join((f"{len(lines)} differences, such as", *of_each_kind.values())))
+    assert_safe_defaults(client, recorded)
+
+
+def assert_safe_defaults(client, recorded):
+    """Assert what level 9 has made of the recorded networks, groups, VMs and backup jobs."""
+
+    def pairs(noun):
+        """Return each object as it was and as it is, by its ID."""
+        return {
+            str(arguments[0]): (etree.fromstring(xml), etree.fromstring(present))
+            for session, method, arguments, xml in recorded
+            if (session, method) == (SESSION, f"{noun}.info") and xml
+            if (present := client.ask(session, method, arguments))
+        }
+
+    vms = {oid: both for oid, both in pairs("vm").items() if both[1].findtext("STATE") != "6"}
+    nics = [nic for old, _ in vms.values() for nic in old.iterfind("TEMPLATE/NIC")]
+    for oid, (_, network) in pairs("vn").items():
+        kept = network.findtext("TEMPLATE/FORMER_DEFAULTS", "").split(",")
+        own = [nic for nic in nics if nic.findtext("NETWORK_ID") == oid]
+        is_plain = network.findtext("VN_MAD") in {"bridge", "dummy"}
+        assert ("SPOOFING" in kept, "UNFILTERED" in kept) == (bool(own), bool(own) and is_plain)
+        assert bool(network.findtext("TEMPLATE/BRIDGE_FILTERING")) == (is_plain and not own)
+        if any(nic.findtext("SECURITY_GROUPS", "").startswith("0,") for nic in own):
+            assert "DEFAULT_JOINS" in kept
+
+    for oid, (old, group) in pairs("secgroup").items():
+        members = set(group.xpath("*[contains(name(), '_VMS')]/ID/text()"))
+        assert members >= set(old.xpath("*[contains(name(), '_VMS')]/ID/text()"))
+        if oid == "0":
+            assert group.findtext("TEMPLATE/FORMER_DEFAULTS") == ("OPEN" if members else None)
+            continue
+        has_it = f"TEMPLATE/NIC[contains(concat(',', SECURITY_GROUPS, ','), ',{oid},')]/VN_MAD"
+        for vm in members:
+            found = vms[vm][1]
+            if found.findtext("STATE") == "3" and {*found.xpath(f"{has_it}/text()")} == {"bridge"}:
+                assert vm in group.xpath("OUTDATED_VMS/ID/text()")
+
+    jobs = pairs("backupjob")
+    for _, job in jobs.values():
+        assert not job.xpath("TEMPLATE[BACKUP_VOLATILE = 'NO' or FS_FREEZE = 'NONE']")
+    for old, vm in vms.values():
+        assert vm.findtext("BACKUPS/BACKUP_CONFIG/BACKUP_VOLATILE") != "NO"
+        kept = old.findtext("BACKUPS/BACKUP_CONFIG/KEEP_LAST")
+        job = jobs.get(old.findtext("BACKUPS/BACKUP_CONFIG/BACKUP_JOB_ID"))
+        is_copied = job and job[1].findtext("TEMPLATE/KEEP_LAST") == kept
+        assert vm.findtext("BACKUPS/BACKUP_CONFIG/KEEP_LAST") == (None if is_copied else kept)
 
 
 def unfinished(client, release):

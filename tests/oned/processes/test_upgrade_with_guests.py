@@ -1,9 +1,19 @@
-"""Leaders of this release and the last one finish each other's orders on a real host."""
+"""An upgrade from the last release loses no order and no connection on a real host."""
+
+import os
+import re
+import socket
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 import pytest
 
 from lab.cloudlab import gates
-from lab.cloudlab.cloud import Cloud
+from lab.cloudlab.cloud import Cloud, settle, vm_template, with_start_script
 from lab.cloudlab.servers import exchange_keys
 from lab.hostlab import guests
 from lab.hostlab.lab import temporary
@@ -12,6 +22,9 @@ from oned.model.vm_states import State
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone, written_to
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
+
+ECHO = 7
+PATIENCE = 30
 
 
 @pytest.fixture
@@ -56,3 +69,114 @@ def test_leaders_of_two_releases_finish_each_others_orders(lab, last_release, tm
         cloud.wait_for_boot(vms[0], 2)
         cloud.clear()
         assert [len(lab.runs(f"one-{vm}")) for vm in vms] == [2, 1, 1]
+
+
+def pings(address, seconds=2):
+    words = ["busybox", "ping", "-c", "1", "-W", str(seconds), address]
+    return subprocess.run(words, capture_output=True, check=False).returncode == 0
+
+
+def connects(address):
+    with socket.socket() as connection:
+        connection.settimeout(2)
+        return connection.connect_ex((address, ECHO)) == 0
+
+
+@contextmanager
+def in_touch(addresses):
+    """Keep one TCP connection to each address, and ping it. No ping or byte may be lost."""
+    settle(lambda: [it for it in addresses if not connects(it)])
+    has_ended = threading.Event()
+
+    def talk(connections):
+        is_last = False
+        while not is_last:
+            is_last = has_ended.wait(0.2)
+            for address, connection in connections.items():
+                connection.sendall(b"x")
+                assert connection.recv(1) == b"x", address
+                assert pings(address, PATIENCE), address
+
+    with ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+        opened = (socket.create_connection((it, ECHO), PATIENCE) for it in addresses)
+        connections = dict(zip(addresses, map(stack.enter_context, opened), strict=True))
+        talking = pool.submit(talk, connections)
+        try:
+            yield
+        finally:
+            has_ended.set()
+        talking.result()
+
+
+def shell(zone, line):
+    """Run a command line as oneadmin, and return its output."""
+    variables = {
+        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "ONE_XMLRPC": zone.leader()["endpoint"],
+        "ONE_AUTH": str(zone.directory / "one_auth"),
+    }
+    done = subprocess.run(
+        ["sh", "-c", line], env=os.environ | variables, capture_output=True, text=True, check=False
+    )
+    return done.stdout + done.stderr
+
+
+def test_guests_keep_their_connections_until_the_former_defaults_end(lab, last_release, tmp_path):
+    """Each guest names a group that allows only ping, and also uses an address without a lease."""
+    zone = MixedZone(tmp_path / "zone", servers=1)
+    with ExitStack() as stack:
+        stack.callback(zone.down)
+        zone.start_missing(str(last_release / "src"))
+        exchange_keys(zone.directory, lab)
+        cloud = connect(zone, lab)
+        cloud.register()
+        image = cloud.import_image("linux", guests.linux())
+        group = cloud.ensure("secgroup", "ping", "RULE = [RULE_TYPE = INBOUND, PROTOCOL = ICMP]")
+        networks, vms, leased, taken = [], [], [], []
+        for number, driver in ((80, "bridge"), (90, "fw")):
+            leased.append(lab.address(number))
+            taken.append(lab.address(number + 1))
+            link = f"VN_MAD = {driver} BRIDGE = br0 AR = [TYPE = IP4, IP = {leased[-1]}, SIZE = 1]"
+            networks.append(cloud.ensure("vn", driver, link, -1))
+            nic = f"NETWORK = {driver}, SECURITY_GROUPS = {group}"
+            template = vm_template(image, 128).replace("NETWORK = lab", nic)
+            script = f"#!/bin/sh\nifconfig eth0:1 {taken[-1]}\nnc -ll -p {ECHO} -e cat &\n"
+            vms.append(cloud.deploy(with_start_script(template, script.encode()), lab.hosts[0]))
+
+        def unsettled():
+            """List the VMs whose host has yet to apply their networks or load their rules."""
+            lists = [("vn", oid) for oid in networks] + [("secgroup", 0)]
+            return [
+                (kind, oid, it.text)
+                for kind, oid in lists
+                for state in ("OUTDATED", "UPDATING", "ERROR")
+                for it in cloud.info(kind, oid).iterfind(f"{state}_VMS/ID")
+            ]
+
+        with in_touch(leased + taken):
+            zone.down()
+            zone.start_missing(PRESENT)
+            zone.wait_until_migrated()
+            cloud = connect(zone, lab)
+            for network in networks:
+                cloud.call("vn.update", network, "MTU = 1500", 1)
+            settle(unsettled)
+
+        for action, state in (("poweroff-hard", State.POWEROFF), ("resume", State.RUNNING)):
+            for vm in vms:
+                cloud.call("vm.action", action, vm)
+            for vm in vms:
+                cloud.wait_for_vm(vm, state)
+        with in_touch(leased + taken):
+            report = shell(zone, "onezone check")
+        listed = "Security group 0 keeps unsafe defaults: OPEN. Also affected: Network 1, 2"
+        assert listed in report
+        (command,) = re.findall(r"echo .*? --append", report)
+        for network in networks:
+            assert not shell(zone, command.replace(" ID ", f" {network} "))
+        assert not shell(zone, command.replace("onevnet update ID", "onesecgroup update 0"))
+        settle(unsettled)
+        settle(lambda: [it for it in taken if pings(it)] + [it for it in leased if connects(it)])
+        assert [pings(it, PATIENCE) for it in leased] == [True, True]
+        settle(lambda: "keeps unsafe defaults" in shell(zone, "onezone check"))
+        cloud.clear()
