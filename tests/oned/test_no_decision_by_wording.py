@@ -41,7 +41,7 @@ ALLOWED = {
         "resources/problems/hardware.py": (1, "it shortens a text for display"),
         "resources/reactions/fencing/jobs.py": (1, "see MARKERS"),
         "resources/reactions/fencing/methods.py": (1, "see MARKERS"),
-        "resources/trust/scripts.py": (1, "the phrase is a code"),
+        "resources/trust/scripts.py": (2, "the phrases are codes"),
         "resources/vms/guest/halts.py": (1, "see MARKERS"),
         "resources/vms/history/notices.py": (2, "see MARKERS"),
         "console/forms/exposure.py": (2, "it recognizes a phrase that it has built itself"),

@@ -15,7 +15,7 @@ async def test_a_dry_run_gives_the_real_refusal_and_changes_nothing(admin, alice
     early = (await describe(admin, "vm-poweroff", vm))["refusal"]
     assert early == {"field": "", "text": "This cannot be done while the state is “Pending”."}
     assert (await submit(admin, "vm-poweroff", vm))["error"] == early["text"]
-    assert (await describe(alice, "vm-hold", vm))["refusal"]["text"] == "You may not change VM 0."
+    assert (await describe(alice, "vm-hold", vm))["refusal"]["text"] == "You may not use VM 0."
     assert database.applied == applied
 
 

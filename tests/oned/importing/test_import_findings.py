@@ -85,6 +85,8 @@ def test_an_unsupported_vm_is_refused_or_kept_read_only(imported, cloud, add, ex
     assert zone.call("vm.info", 1, False) == before
 
     zone.call("vm.recover", 1, 5)
+    if add is with_odd_rule:  # Its network keeps the group from being deleted.
+        zone.call("vn.delete", zone.database.rows("SELECT MAX(oid) FROM network_pool")[0][0])
     nouns = {"IMAGE": "image", "DATASTORE": "datastore", "HOST": "host", "VNET": "vn"}
     for kind, noun in (nouns | {"SECURITY_GROUP": "secgroup"}).items():
         for each in refused.report.findings:

@@ -250,6 +250,7 @@ def test_what_later_changes_left_in_a_nic_is_kept_or_named(imported, nic, networ
             assert (f"{key} = {new[key]}" if key in new else f"no {key}") in str(
                 zone.findings("note")
             )
+    zone.call("host.status", 0, 2)  # offline
     zone.call("vm.recover", 0, 5)
     assert zone.texts("vn", 0, "USED_LEASES") == ["0"]
 

@@ -130,7 +130,7 @@ def notes(vm: Vm, call: Call | None = None) -> list[str]:
     if not vm.backups.is_incremental or obstacle(_with_images(vm), call):
         return []
     reason = obstacle(selected(vm), call)
-    advice = "Replace that volatile disk, or leave it out with DISK_IDS"
+    advice = "Replace that volatile disk, or leave it out of the backups"
     return [f"Each backup is a full one: {reason}. {advice}."] if reason else []
 
 
