@@ -9,6 +9,7 @@ import tempfile
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from dataclasses import replace
 from itertools import product
 from pathlib import Path
 
@@ -19,9 +20,23 @@ from benchmarks.plan import QUICK, Values
 from benchmarks.systems.oned import Oned
 from lab import history
 
+
+def _forwarded(zone: Oned) -> Load:
+    return zone.writes(next(name for name in zone.listed() if name != zone.leader()), 64)
+
+
+def _keyed(zone: Oned) -> Load:
+    """Return writes that each have a new ``Idempotency-Key``."""
+    load = zone.writes(zone.leader(), 64)
+    header = b"\r\nIdempotency-Key: %b-%b\r\n" % (os.urandom(8).hex().encode(), load.serial)
+    return replace(load, calls=tuple(call.replace(b"\r\n", header, 1) for call in load.calls))
+
+
 LOADS: dict[str, Callable[[Oned], Load]] = {
     "writes oned 1": lambda zone: zone.writes(zone.leader(), 1),
     "writes oned 64": lambda zone: zone.writes(zone.leader(), 64),
+    "writes oned 64, forwarded": _forwarded,
+    "writes oned 64, keyed": _keyed,
     "reads oned": lambda zone: next(iter(zone.reads(zone.leader(), 64).values())),
 }
 

@@ -1,7 +1,6 @@
 """Clients and a server's own commands in a zone with HTTPS, under the zone's own CA."""
 
 import json
-import os
 import re
 import shutil
 import socket
@@ -16,13 +15,13 @@ import pytest
 from lab.ansible import program
 from lab.processes import wait_until
 from oned.model.pools.encryption import AttributeCipher
+from tests.clients import terraform
 from tests.clients.https_zone import Newcomer, Server, printed_variables
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "examples"
-PROVIDER = os.environ.get("TERRAFORM_PROVIDER_DIR")
 
 
 @pytest.fixture(scope="module")
@@ -107,32 +106,26 @@ def test_ansible_verifies_with_the_printed_settings(server, client):
     assert len(json.loads(run(inventory, variables).stdout)["web"]["hosts"]) == 2
 
 
-@pytest.mark.skipif(not PROVIDER, reason="TERRAFORM_PROVIDER_DIR does not name the provider")
+@terraform.needed
 def test_terraform_verifies_with_the_printed_setting(other, client, tmp_path):
     other.succeeds("onedatastore", "update", 1, "--append", given="DS_MAD=dummy")
     other.succeeds("onehost", "create", "host-0", "-i", "dummy", "-v", "dummy")
     printed = printed_variables(client.connect(other), "terraform")
-    (settings := tmp_path / "terraformrc").write_text(
-        f'provider_installation {{\n dev_overrides {{ "OpenNebula/opennebula" = "{PROVIDER}" }}\n}}'
-    )
-    name, password = other.login
-    variables = client.variables() | printed | {"TF_CLI_CONFIG_FILE": str(settings)}
-    variables |= {"OPENNEBULA_USERNAME": name, "OPENNEBULA_PASSWORD": password}
-    variables["CHECKPOINT_DISABLE"] = "1"  # Terraform would look for updates.
+    variables = client.variables() | printed | terraform.variables(tmp_path, *other.login)
     folder = shutil.copytree(EXAMPLES / "terraform", tmp_path / "example")
 
-    def terraform(*words, without=""):
+    def run_terraform(*words, without=""):
         given = {key: value for key, value in variables.items() if key != without}
         done = run(["terraform", f"-chdir={folder}", *words, "-no-color"], given)
         return done.returncode, done.stdout + done.stderr
 
-    assert "unknown authority" in terraform("plan", without="SSL_CERT_FILE")[1]
+    assert "unknown authority" in run_terraform("plan", without="SSL_CERT_FILE")[1]
     for words, summary in (
         (("apply", "-auto-approve"), "6 added"),
         (("plan",), "No changes"),
         (("destroy", "-auto-approve"), "6 destroyed"),
     ):
-        code, output = terraform(*words)
+        code, output = run_terraform(*words)
         assert (code, summary in output) == (0, True), output
 
 
