@@ -15,6 +15,7 @@ MUTANTS = (
             ),
         ),
         defect="N10",
+        scenario="no-leader-in-time",
     ),
     Mutant(
         "undecided-told-as-failed-in-the-end",
@@ -27,6 +28,7 @@ MUTANTS = (
             ),
         ),
         defect="N10",
+        scenario="no-leader-in-time",
     ),
     Mutant(
         "forwarding-told-as-failed",
@@ -44,6 +46,7 @@ MUTANTS = (
             ),
         ),
         defect="N10",
+        scenario="no-leader-in-time",
     ),
     Mutant(
         "success-for-a-lost-write",
@@ -56,6 +59,7 @@ MUTANTS = (
             ),
         ),
         defect="N15",
+        scenario="no-leader-in-time",
     ),
     Mutant(
         "success-by-position",
@@ -81,6 +85,7 @@ MUTANTS = (
             ),
         ),
         defect="N15",
+        scenario="no-leader-in-time",
     ),
     Mutant(
         "success-on-append",

@@ -57,6 +57,6 @@ MUTANTS = (
         "repetition-refused-by-a-former-leader",
         "Only a confirmed leader refuses a write that may have a receipt.",
         (Edit(CHANGES, "and not database.leads(is_confirmed=True):", "and term < 0:"),),
-        scenario="repeated-at-a-former-leader",
+        runs="tests/oned/api/test_idempotency_keys.py::test_a_deposed_leader_does_not_refuse",
     ),
 )

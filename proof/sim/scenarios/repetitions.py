@@ -19,7 +19,7 @@ CALLS = 12
 SPACING = 0.001
 """Less than a write takes, so that a fault meets calls before and after their commit."""
 
-PATIENCE = 2 * HOLD_SECONDS
+PATIENCE = 3 * HOLD_SECONDS
 TRUE_ANSWER = "a call gets its true answer"
 
 
@@ -106,8 +106,10 @@ def stale_attempt(trial: Trial) -> None:
     _all_answered(trial)
     _check_created(trial, "last", last)
     trial.world.run(HEARTBEAT)
-    leader.pause()
+    arrived = trial.count(lambda data: b">renamed<" in data)
     refused = _send(trial, follower, "rename", last[0].value + 1, "renamed")
+    trial.wait(TIMEOUT, lambda: arrived() > 1, "a write is forwarded")
+    leader.pause()
     another_leads(trial, leader)
     _all_answered(trial)
     _send(trial, follower, "allocate", "NAME=next", DOCUMENT_TYPE)
@@ -118,31 +120,27 @@ def stale_attempt(trial: Trial) -> None:
         trial.world.rules.broken(TRUE_ANSWER, f"{refused}; renamed {_documents(trial, 'renamed')}")
 
 
-def repeated_at_a_former_leader(trial: Trial) -> None:
-    """A deposed leader, which lacks the receipt, does not refuse a repetition."""
+def no_leader_in_time(trial: Trial) -> None:
+    """Writes that all servers have stored, but none can commit, neither succeed nor fail."""
+    trial.write()
     leader = trial.leader()
-    follower = others(trial, leader)[0]
-    trial.isolate(leader)
-    leader.pause()
-    another_leads(trial, leader)
-    made = _send(trial, follower, "allocate", "NAME=unseen", DOCUMENT_TYPE)
+    followers = others(trial, leader)
+    arrived = trial.count(lambda data: b"NAME=forwarded" in data)
+    calls = {"forwarded": _send(trial, followers[0], "allocate", "NAME=forwarded", DOCUMENT_TYPE)}
+    trial.wait(TIMEOUT, lambda: arrived() > 1, "a write is forwarded")
+    everyone = (leader, *followers)
+    trial.world.network.set_cut({(a.name, b.name) for a in followers for b in everyone})
+    calls["direct"] = _send(trial, leader, "allocate", "NAME=direct", DOCUMENT_TYPE)
     _all_answered(trial)
-    _check_created(trial, "unseen", made)
-    call = "rename", made[0].value, "seen"
-    answers = _send(trial, follower, *call, key="rename")
-    _all_answered(trial)
-    again = _send(trial, leader, *call, key="rename")
-    trial.world.run(HEARTBEAT)
-    leader.resume()
-    trial.world.run(HEARTBEAT)
+    for name, (answer,) in calls.items():
+        if answer.outcome is not Outcome.UNKNOWN or "Outcome unknown" not in answer.text:
+            trial.world.rules.broken("outcomes are honest", f"{name}: {answer}")
     trial.world.network.set_cut(set())
-    _all_answered(trial)
-    _check_created(trial, "seen", answers + again)
 
 
 SCENARIOS = {
     "forwarded-through-a-failover": forwarded_through_a_failover,
     "one-key-at-all-servers": one_key_at_all_servers,
     "stale-attempt": stale_attempt,
-    "repeated-at-a-former-leader": repeated_at_a_former_leader,
+    "no-leader-in-time": no_leader_in_time,
 }

@@ -11,6 +11,7 @@ import pytest
 from oned.api.server import ApiServer
 from oned.base import constants
 from oned.base.clock_and_rng import SYSTEM
+from oned.base.errors import NotLeader
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import levels
 from oned.model.tables.entry import Change
@@ -233,6 +234,18 @@ async def test_a_refusal_is_not_final_while_the_lost_attempt_may_still_run(zone,
     dispatcher.answer = disconnect
     assert "Outcome unknown" in (await send(zone.servers[1], "document.delete", 7))[1]
     assert "Error getting" in (await send(zone.servers[1], "document.delete", 7))[1]
+
+
+async def test_a_deposed_leader_does_not_refuse(zone, database):
+    """Its tables are outdated, and may lack the receipt as well as the document."""
+
+    async def learn_of_successor():
+        zone.elect(2)
+        await allocate(zone.servers[2])
+        raise NotLeader("another server leads")
+
+    database.read_barrier = learn_of_successor
+    assert await send(zone.servers[0], "document.delete", 0, key="k") == (True, 0)
 
 
 async def test_a_call_waits_for_an_election_but_not_for_a_lost_quorum(zone, database, monkeypatch):
