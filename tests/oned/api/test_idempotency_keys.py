@@ -248,6 +248,18 @@ async def test_a_deposed_leader_does_not_refuse(zone, database):
     assert await send(zone.servers[0], "document.delete", 0, key="k") == (True, 0)
 
 
+async def test_a_held_call_is_dropped_when_its_client_has_given_its_key_up(zone, database):
+    zone.elect(NO_SERVER)
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(allocate(zone.servers[1], "given-up", key="k"), 0.2)
+    waiting = asyncio.create_task(allocate(zone.servers[1]))
+    await asyncio.sleep(0.1)
+    zone.elect(2)
+    await waiting
+    await asyncio.sleep(0.1)
+    assert documents(database) == ["a"]
+
+
 async def test_a_call_waits_for_an_election_but_not_for_a_lost_quorum(zone, database, monkeypatch):
     zone.elect(NO_SERVER)
     waiting = asyncio.create_task(allocate(zone.servers[1]))

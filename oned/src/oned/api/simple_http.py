@@ -102,7 +102,7 @@ class SimpleConnection(asyncio.Protocol):
         self._call: asyncio.Task[None] | None = None
         self._is_reading = True
         self._is_streaming = False
-        self._has_ended = False
+        self.has_ended = False
         self._writable: asyncio.Event | None = None
         self._body_timer: asyncio.TimerHandle | None = None
 
@@ -167,8 +167,8 @@ class SimpleConnection(asyncio.Protocol):
         True if a call is running and the transport supports half-closing. The connection then
         closes after the last answer.
         """
-        self._has_ended = self._call is not None and can_half_close(self.transport)
-        return self._has_ended
+        self.has_ended = self._call is not None and can_half_close(self.transport)
+        return self.has_ended
 
     def _next_request(self) -> None:
         """Take the next request from the buffer, and start a task that serves it.
@@ -218,7 +218,7 @@ class SimpleConnection(asyncio.Protocol):
             self.transport.set_protocol(self.handler)
             self.handler.connection_made(self.transport)
             self.handler.data_received(self._unread)
-            if self._has_ended and not self.handler.eof_received():
+            if self.has_ended and not self.handler.eof_received():
                 self.close()
 
     async def _serve(self, body: bytes) -> None:
@@ -246,7 +246,7 @@ class SimpleConnection(asyncio.Protocol):
             return
         if self._unread:
             self._next_request()
-        elif self._has_ended:
+        elif self.has_ended:
             self.close()
         else:
             self._resume_reading()

@@ -260,13 +260,13 @@ class Forwarding:
                 send = partial(self._send, epoch, method, arguments, key=sending.key)
                 try:
                     prepared = stamp or await self._prepare(method, arguments, authenticate)
-                except Failure as failure:
-                    if failure.kind is not FailureKind.REFUSED or not _has_receipts(epoch):
+                except Failure as refusal:
+                    if refusal.kind is not FailureKind.REFUSED or not _has_receipts(epoch):
                         raise
                     # An earlier attempt may have passed this check, and run.
                     reply = await send(authenticate(), "", is_inquiry=True)
                     if isinstance(reply, Failed) and reply.code == Code.NO_EXISTS:
-                        sending.refusal = failure
+                        sending.refusal = refusal
                         raise
                 else:
                     reply = await send(authenticate(), prepared)

@@ -52,7 +52,7 @@ class Handler(web.RequestHandler):
         hsts: the value of Strict-Transport-Security in this connection's responses; "" for none.
     """
 
-    __slots__ = ("_body", "_has_ended", "_head_bytes", "_responses", "hsts")
+    __slots__ = ("_body", "_head_bytes", "_responses", "has_ended", "hsts")
 
     def __init__(self, server: web.Server, hsts_seconds: int = 0) -> None:
         super().__init__(server, loop=asyncio.get_running_loop(), **server._kwargs)  # noqa: SLF001
@@ -60,7 +60,7 @@ class Handler(web.RequestHandler):
         self._msg_queue_resume_size = QUEUED_MAX - 1
         self._body: StreamReader | None = None
         self._head_bytes = self._responses = 0
-        self._has_ended = False
+        self.has_ended = False
         self.hsts = f"max-age={hsts_seconds}" if hsts_seconds else ""
 
     def with_hsts(self, response: bytes) -> bytes:
@@ -98,13 +98,13 @@ class Handler(web.RequestHandler):
 
         A TLS connection is never kept open.
         """
-        self._has_ended = (
+        self.has_ended = (
             self._responses < self._request_count
             and self._is_between_requests()
             and self.transport is not None
             and can_half_close(self.transport)
         )
-        return self._has_ended
+        return self.has_ended
 
     async def finish_response(self, *arguments: Any) -> tuple[web.StreamResponse, bool]:
         """Finish a response, and close the connection if it was the last after the client's EOF."""
@@ -112,7 +112,7 @@ class Handler(web.RequestHandler):
             return await super().finish_response(*arguments)
         finally:
             self._responses += 1
-            if self._has_ended and self._responses == self._request_count:
+            if self.has_ended and self._responses == self._request_count:
                 self.close()
 
 

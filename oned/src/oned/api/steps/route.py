@@ -246,10 +246,17 @@ def _as_failure(reason: Interruption) -> Failure:
 
 
 def _has_left(request: Request) -> bool:
-    """Return True if the client's connection is closed, so that it may have given the call up."""
+    """Return True if the client's connection is closed, so that it may have given the call up.
+
+    A closed connection looks like a half-closed one. That counts if a call with its client's key
+    has been held, because the client may have repeated it elsewhere, and have been refused.
+    """
+    may_be_stale = bool(request.deadline) and request.envelope.key is not None
     connection = request.envelope.connection
     return connection is not None and (
-        connection.transport is None or connection.transport.is_closing()
+        connection.transport is None
+        or connection.transport.is_closing()
+        or (may_be_stale and getattr(connection, "has_ended", False))
     )
 
 
