@@ -30,7 +30,7 @@ resource "opennebula_virtual_machine" "each" {{
 """
 
 
-def run_through_failovers(zone, follower, prefix, command, environment, folder):
+def run_through_failovers(zone, follower, command, environment, folder, *, prefix):
     """Run a command, kill the leader each time that it creates a VM, and check the VMs' names."""
     one = zone.client(follower)
 
@@ -71,7 +71,7 @@ def test_terraform(zone, follower, tmp_path):
     environment = terraform.variables(tmp_path, *zone.session.split(":"))
     environment |= {"PATH": os.environ["PATH"], "OPENNEBULA_ENDPOINT": follower["endpoint"]}
     command = ["terraform", "apply", "-auto-approve", "-no-color", "-parallelism=3"]
-    run_through_failovers(zone, follower, "tf-", command, environment, tmp_path)
+    run_through_failovers(zone, follower, command, environment, tmp_path, prefix="tf-")
 
 
 def test_ansible(zone, follower, tmp_path):
@@ -82,4 +82,4 @@ def test_ansible(zone, follower, tmp_path):
     (tmp_path / "play.json").write_text(json.dumps(play))
     environment = Ansible(tmp_path, follower["endpoint"], zone.session).environment
     command = [program("ansible-playbook"), "play.json"]
-    run_through_failovers(zone, follower, "play-", command, environment, tmp_path)
+    run_through_failovers(zone, follower, command, environment, tmp_path, prefix="play-")
