@@ -67,7 +67,7 @@ MUTANTS = (
     Mutant(
         "image-in-use-deleted",
         "An image that a VM uses cannot be deleted.",
-        (Edit("oned.resources.images.files", "    if image.vms:", "    if False:"),),
+        (Edit("oned.resources.images.files", "dependents.obstacle(call, image))", "None)"),),
         runs=CLOUD,
     ),
     Mutant(
