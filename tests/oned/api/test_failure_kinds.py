@@ -97,6 +97,7 @@ async def test_a_leader_and_its_follower_state_the_same(database, config):
             serving(database, config, **options) as leader,
             serving(copy, config, leader=leader, **options) as follower,
         ):
+            database.state = database.state._replace(term=copy.term)
             for url in (leader, follower):
                 for way in WAYS.values():
                     found = {it: await stated(url, call(f"one.test.{it}"), **way) for it in STATED}
