@@ -1,15 +1,19 @@
 """What a record names may be missing in a restored zone, or its ID or name may be another's."""
 
+from itertools import permutations
+
 import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.slices import at_once
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.images import Image
+from oned.resources.networks import Network, updates
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Compiler
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.model import Vm
+from oned.resources.vms.operations import network_update
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.fencing_zone import LOCAL, A, parse
 from tests.oned.resources.support.reclaiming_zone import ReclaimingZone
@@ -216,3 +220,51 @@ def test_the_vms_of_a_router_keep_their_floating_address(zone, restored):
     router = VirtualRouter.load(zone.known, 0)
     assert (router and router.vms) == (None if restored == "no router" else {0, 1})
     zone.assert_manageable()
+
+
+def settle(zone):
+    """Let the leader update the marked VMs. Return VM 0's groups, IP filter and update status."""
+    for mark in updates.MARKS.find(zone.known):
+        zone.known.decide(network_update.visit, mark.network_id, mark.vm_id)
+    zone.run()
+    nic = zone.vm().spec.vector("NIC")
+    pending = updates.pending(new_call(zone.known, ONEADMIN), Network.load(zone.known, 0))
+    return nic["SECURITY_GROUPS"], nic.get("FILTER_IP_SPOOFING", "NO"), pending.get(0, "UPDATED")
+
+
+@pytest.mark.parametrize("remedy", ["retry", "poweroff", "repeat"])
+@pytest.mark.parametrize(("before", "after"), [*permutations([("100", "YES"), ("101", "NO")])])
+def test_a_nic_that_differs_from_its_restored_network_is_listed(zone, before, after, remedy):
+    def update(values):
+        zone.update("vn", "SECURITY_GROUPS={} FILTER_IP_SPOOFING={}".format(*values))
+
+    for name in ("strict", "open"):
+        add_group(zone, name)
+    update(before)
+    zone.deploy("NIC=[NETWORK_ID=0]")
+    backup = zone.back_up()
+    update(after)
+    assert settle(zone) == (*after, "UPDATED")
+    zone.go_back(backup)
+    assert f'SECURITY_GROUPS="{after[0]}" instead of "{before[0]}"' in zone.reclaim()
+    zone.call("vm.attach", 0, parse("DISK=[TYPE=fs, SIZE=1]"))  # Its guest still runs.
+    assert settle(zone) == settle(zone) == (*after, "ERROR")
+    if remedy == "retry":
+        zone.call("vn.recover", 0, 3)
+    elif remedy == "poweroff":
+        zone.do("vm.action", "poweroff-hard", 0)
+    else:
+        update(after)
+    assert settle(zone) == (*(after if remedy == "repeat" else before), "UPDATED")
+    zone.assert_clean()
+
+
+def test_a_nic_still_follows_its_network_when_its_group_has_a_new_id(zone):
+    strict, backup = add_group(zone, "strict"), zone.back_up()
+    zone.deploy(f"NIC=[NETWORK_ID=0, SECURITY_GROUPS={add_group(zone, 'web')}]")
+    zone.go_back(backup)
+    add_group(zone, "other")
+    web = add_group(zone, "web")
+    assert "differs" not in zone.reclaim()
+    zone.update("vn", f"SECURITY_GROUPS={strict}")
+    assert settle(zone) == (f"{strict},{web}", "YES", "UPDATED")

@@ -120,6 +120,12 @@ def set_status(draft: Draft, oid: int, vm: int, status: str) -> None:
         draft.put(MARKS, Mark(oid, vm, status))
 
 
+def defer(draft: Draft, oid: int, vm: int) -> None:
+    """List a VM as failed in network ``oid``, so that it is updated on a retry or once it stops."""
+    draft.put(VERSIONS, Version(oid, version(draft.call, oid)))
+    set_status(draft, oid, vm, ERROR)
+
+
 def forget(draft: Draft, network: Network) -> None:
     """Delete the version and sweep of a deleted network. The leader removes its marks later."""
     if draft.get(VERSIONS, network.oid):

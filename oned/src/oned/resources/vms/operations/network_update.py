@@ -3,25 +3,27 @@
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.devices import Relink
 from oned.agent.protocol.links import Uplink
+from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.comparison import Standing
 from oned.model.vm_states import State
-from oned.resources.networks import Network, bandwidth, filtering, updates
+from oned.resources.networks import Network, bandwidth, filtering, links, trunks, updates
 from oned.resources.networks.updates import ERROR, MARKS, REGROUP, UPDATED, UPDATING
 from oned.resources.vms import lifecycle
 from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_filters, nic_groups, nic_links, nics
+from oned.resources.vms.network import nic_filters, nic_groups, nic_links, nics, own_links
 from oned.resources.vms.steps.teardown import UNPLACED
 from oned.resources.vms.storage import stored_files
 from oned.template import Vector
 
 _HISTORY_ACTION = 51
+_SETTINGS = (filtering.GROUPS, *filtering.FILTERS, trunks.UNTAGGED, *links.LIVE, *BANDWIDTH_LIMITS)
 
 
 class UpdateNetwork(Operation):
@@ -110,14 +112,34 @@ class UpdateNetwork(Operation):
 
         Those on the network that is being updated are replaced by copies with its current settings.
         """
-        defaults = hardware.section(run.vm, "NIC_DEFAULT")
-        devices = run.vm.spec.vectors(name)
-        for index, device in enumerate(devices):
-            if _is_on(device, self.network_id):
-                network = run.call.view(Network, self.network_id)
-                relinked = nic_links.updated(run.call, network, device, defaults)
-                devices[index] = Vector(nic_filters.updated(run.call, network, run.vm, relinked))
-        return devices
+        return [
+            _relinked(run.call, run.vm, it) if _is_on(it, self.network_id) else it
+            for it in run.vm.spec.vectors(name)
+        ]
+
+
+def _relinked(call: Call, vm: Vm, device: Vector) -> Vector:
+    """Return a copy of a NIC, alias or PCI NIC with its network's link settings and filters."""
+    network = call.view(Network, int(device["NETWORK_ID"]))
+    linked = nic_links.updated(call, network, device, hardware.section(vm, "NIC_DEFAULT"))
+    return Vector(nic_filters.updated(call, network, vm, linked))
+
+
+def differences(call: Call, vm: Vm, network: Network) -> list[str]:
+    """Describe each setting that an update from ``network`` would change in the VM's NICs."""
+    regrouped = nic_groups.follow(call, vm, network)
+    found = []
+    for name in ("NIC", "PCI"):
+        devices = vm.spec.vectors(name)
+        for old, grouped in zip(devices, regrouped.get(name, devices), strict=True):
+            if _is_on(old, network.oid):
+                new = _relinked(call, vm, grouped)
+                found += [
+                    f'{key}="{old.get(key, "")}" instead of "{new.get(key, "")}"'
+                    for key in _SETTINGS
+                    if own_links.value(old, key) != own_links.value(new, key)
+                ]
+    return list(dict.fromkeys(found))
 
 
 def _is_on(device: Vector, network_id: int) -> bool:
@@ -144,10 +166,10 @@ def _regroup(draft: Draft, vm: Vm, network_id: int) -> bool:
 def visit(call: Call, network_id: int, oid: int) -> None:
     """Begin to update the VM ``oid`` if the network lists it as outdated and its state allows.
 
-    Its NICs get the network's security groups at once, in any state.
+    Its NICs get the network's security groups at once, in any state, unless it has failed.
     A VM that no longer uses the network is only marked as updated. A VM whose update has failed is
-    skipped while it is RUNNING. So is a VM that was found to differ after a restore of the zone,
-    until it is reclaimed.
+    skipped while its guest may run. So is a VM that was found to differ after a restore of the
+    zone, until it is reclaimed.
     """
     if (mark := MARKS.get(call.reader, network_id, oid)) is None:
         return
@@ -162,12 +184,14 @@ def visit(call: Call, network_id: int, oid: int) -> None:
             updates.set_status(draft, network_id, oid, UPDATED)
         elif comparison.standing(call.reader, oid) in (Standing.DIFFERS, Standing.ENDED):
             return  # It is visited again when it is reclaimed.
+        elif mark.status == ERROR and (
+            vm.lifecycle_state is State.RUNNING or not lifecycle.accepts(draft, vm, operation)
+        ):
+            return
         elif not _regroup(draft, vm, network_id):
             updates.set_status(draft, network_id, oid, ERROR)
         elif mark.status == REGROUP:
             updates.set_status(draft, network_id, oid, UPDATED)
-        elif mark.status == ERROR and vm.lifecycle_state is State.RUNNING:
-            return
         elif lifecycle.accepts(draft, vm, operation):
             cause = f"update of virtual network {network_id}"
             resched = vm.resched

@@ -20,7 +20,8 @@ from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.attributes.security import INHERITED, NONE
-from oned.resources.vms.network import nic_groups, nic_links
+from oned.resources.vms.network import nic_groups, nic_links, nics
+from oned.resources.vms.operations import network_update
 from oned.resources.zone.reclaiming.intake import Intake
 from oned.template import Vector
 
@@ -37,12 +38,28 @@ def book(intake: Intake) -> None:
     spec = intake.vm.spec
     router = _join_router(intake)
     for name in ("NIC", "NIC_ALIAS", "PCI", "NIC_DEFAULT"):
-        nics = [dict(nic) for nic in spec.vectors(name)]
-        for nic in nics:
+        devices = [dict(nic) for nic in spec.vectors(name)]
+        for nic in devices:
             _find_groups(intake, nic, are_needed=name == "NIC")
             if "NETWORK_ID" in nic and "AR_ID" in nic:
                 _connect(intake, nic, router)
-        interfaces.replace(spec, nics, name)
+        interfaces.replace(spec, devices, name)
+
+
+def compare(intake: Intake) -> None:
+    """List the VM as not updated in each network whose settings its NICs lack, and note that.
+
+    The restore may have undone a change of the network. Following it unasked could cut a running
+    guest off, or expose it.
+    """
+    for network in nics.networks(intake.call, intake.vm):
+        if found := network_update.differences(intake.call, intake.vm, network):
+            updates.defer(intake.draft, network.oid, intake.vm.oid)
+            intake.note(
+                f'it differs from network {network.oid} "{network.name}": it has'
+                f" {', '.join(found)}. It gets the network's values once its guest is off, or with"
+                f" onevnet recover {network.oid} --retry. To keep its own, update the network first"
+            )
 
 
 def _find_groups(intake: Intake, nic: dict[str, str], *, are_needed: bool) -> None:
@@ -51,19 +68,21 @@ def _find_groups(intake: Intake, nic: dict[str, str], *, are_needed: bool) -> No
     With ``are_needed``, a missing group is an obstacle, unless it had been deleted before the VM's
     record was written.
     """
-    new_ids = set()
+    new_ids = {}
     for oid in sorted(filtering.group_ids(nic)):
         recorded = intake.reference(SecurityGroup, oid)
         if group := intake.find(SecurityGroup, oid):
-            new_ids.add(group.oid)
+            new_ids[oid] = group.oid
         elif are_needed and recorded.name:
             intake.block(
                 f'create the security group "{recorded.name}" again with its rules, owned by'
                 f" {intake.heir(recorded).name} (onesecgroup create, onesecgroup chown)"
             )
-    if new_ids != filtering.group_ids(nic):
-        nic[filtering.GROUPS] = filtering.listed(new_ids)
-        nic.pop(nic_groups.OWN, None)  # It has the former IDs.
+    if any(new_ids.get(oid) != oid for oid in filtering.group_ids(nic)):
+        if (own := nic_groups.own_ids(nic)) is not None:
+            mapped = {new_ids[it] for it in own & new_ids.keys()}
+            nic[nic_groups.OWN] = filtering.listed(mapped) or NONE
+        nic[filtering.GROUPS] = filtering.listed(set(new_ids.values()))
         if INHERITED in nic:
             nic[INHERITED] = nic[filtering.GROUPS] or NONE
 

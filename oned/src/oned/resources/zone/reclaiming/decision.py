@@ -159,6 +159,7 @@ def _book(intake: Intake, difference: Difference, former: Vm | None) -> list[str
     definition.book(intake, former)
     places.book(intake, placements, difference.sightings)
     intake.check()
+    addresses.compare(intake)
     for note in intake.notes:
         transitions.log(intake.draft, vm, "W", f"reclaimed: {note}")
     state = vm.lifecycle_state
