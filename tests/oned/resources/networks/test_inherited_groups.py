@@ -103,6 +103,16 @@ def test_a_network_names_only_groups_that_its_editor_may_use(zone):
     zone.update(f'SECURITY_GROUPS="{STRICT},{WEB}"', caller=ALICE)
 
 
+@pytest.mark.parametrize("item", ["TARGET=DROP", "TARGET=192.0.2.1", "RANGE_TYPE=EXCEPT"])
+def test_a_rule_takes_only_sunstones_values_for_its_selectors(zone, item):
+    rule = "RULE=[RULE_TYPE=INBOUND, PROTOCOL=TCP, RANGE=22, {}]"
+    with pytest.raises(Failure, match=item.partition("=")[0]):
+        zone.admin("secgroup.allocate", parse(f"NAME=a {rule.format(item)}"))
+    selectors = 'TARGET="Any Network", RANGE_TYPE="Port Range"'
+    oid = zone.admin("secgroup.allocate", parse(f"NAME=a {rule.format(selectors)}"))
+    assert zone.shown("TEMPLATE/RULE/RANGE", "secgroup", oid) == ["22"]
+
+
 def test_a_change_reaches_the_nics_that_inherit_without_an_operation(zone):
     for nic in (NIC, OWN, "NIC=[NETWORK_ID=1, INHERITED_SECURITY_GROUPS=0]"):
         zone.run(nic)

@@ -21,10 +21,15 @@ PROTOCOL = types.Choice("TCP", "UDP", "ICMP", "ICMPV6", "IPSEC", "ALL")
 DIRECTION = types.Choice("INBOUND", "OUTBOUND")
 ICMP_TYPE = types.Integer(0, 255)
 _ITEMS = ("PROTOCOL", "RULE_TYPE", "RANGE", "ICMP_TYPE", "ICMPV6_TYPE", "IP", "SIZE", "NETWORK_ID")
-_LABELS = ("NAME", "DESCRIPTION", "ID", "RANGE_TYPE", "TARGET")
+_LABELS = ("NAME", "DESCRIPTION", "ID")
+_SUNSTONE_CHOICES = {
+    "RANGE_TYPE": types.Choice("All", "Port Range"),
+    "TARGET": types.Choice("Any Network", "Manual Network", "OpenNebula Virtual Network"),
+}
+"""The selectors of Sunstone's form, which have no effect. TARGET=DROP must not pass as a label."""
 
 # Closed, because a rule with an ignored PORT or SOURCE would allow more than its author meant.
-_RULE = Schema(dict.fromkeys((*_ITEMS, *_LABELS), types.TEXT), closed=True)
+_RULE = Schema(dict.fromkeys((*_ITEMS, *_LABELS), types.TEXT) | _SUNSTONE_CHOICES, closed=True)
 SCHEMA = Schema({"RULE": Repeated(_RULE, RULES_MAX), OWN_GROUP: types.BOOLEAN}, guarded=("RULE",))
 
 
