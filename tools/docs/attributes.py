@@ -111,7 +111,7 @@ def _kept(root: str) -> list[str]:
     if root == "VM":
         paths += [guard.path for guard in guards.OF_MACHINE]
     if root == "VNET":
-        paths += [f"AR/{it.path}" for it in guards.of_range(has_groups=False, is_untagged=True)]
+        paths += [f"AR/{it.path}" for it in guards.of_range(is_untagged=True)]
     return paths
 
 

@@ -113,6 +113,15 @@ def test_a_rule_takes_only_sunstones_values_for_its_selectors(zone, item):
     assert zone.shown("TEMPLATE/RULE/RANGE", "secgroup", oid) == ["22"]
 
 
+def test_a_range_keeps_its_groups_until_an_update_names_them(zone):
+    zone.admin("vn.update_ar", 1, parse(f"AR=[AR_ID=0, SECURITY_GROUPS={STRICT}]"))
+    zone.run(NIC)
+    for items, expected in (("SIZE=60", "101"), ('SECURITY_GROUPS=""', "0")):
+        zone.admin("vn.update_ar", 1, parse(f"AR=[AR_ID=0, {items}]"))
+        zone.settle()
+        assert zone.groups() == expected
+
+
 def test_a_change_reaches_the_nics_that_inherit_without_an_operation(zone):
     for nic in (NIC, OWN, "NIC=[NETWORK_ID=1, INHERITED_SECURITY_GROUPS=0]"):
         zone.run(nic)

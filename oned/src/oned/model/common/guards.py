@@ -300,16 +300,13 @@ OF_MACHINE = (
 """The guards of ``one.vm.updateconf``."""
 
 
-def of_range(*, has_groups: bool, is_untagged: bool) -> list[Guard]:
+def of_range(*, is_untagged: bool) -> list[Guard]:
     """Return the guards of ``one.vn.update_ar``.
 
     Args:
-        has_groups: the network has security groups, so those of the range only allow more traffic.
         is_untagged: without a VLAN_ID, the range's ports would join the untagged network.
     """
-    guards = list(_FILTERS)
-    if not has_groups:
-        guards.append(Guard("SECURITY_GROUPS"))
+    guards = [*_FILTERS, Guard("SECURITY_GROUPS")]
     if is_untagged:
         guards.append(Guard("VLAN_ID", lambda update, _: update.caller.is_admin))
     return guards

@@ -13,7 +13,6 @@ from oned.model.common import checks, footprint, guards, verbs
 from oned.resources.networks import (
     attributes,
     definitions,
-    filtering,
     leases,
     links,
     overlaps,
@@ -145,10 +144,7 @@ def _with_guards(call: Call, network: Network, target: Range, items: dict[str, s
     is_tagged = (
         network.vlan_id or network.template.get("VLAN_TAGGED_ID") or new.get("VLAN_TAGGED_ID")
     )
-    kept = guards.of_range(
-        has_groups=bool(filtering.group_ids(network.template)),
-        is_untagged=network.vn_mad == "ovswitch" and not is_tagged,
-    )
+    kept = guards.of_range(is_untagged=network.vn_mad == "ovswitch" and not is_tagged)
     guards.keep(call, kept, network.oid, old, new)
     return Vector(items | new.pick(guard.path for guard in kept))
 
