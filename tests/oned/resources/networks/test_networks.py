@@ -1,5 +1,7 @@
 """Virtual networks, their address ranges, and that no address is leased twice."""
 
+from contextlib import closing
+
 import pytest
 from pyone import bindings
 
@@ -9,6 +11,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.networks import Network
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 from tests.oned.resources.support.inventory import LAN
+from tests.oned.resources.support.network_zone import Networks
 
 NIC = "NIC=[NETWORK_ID=0]"
 
@@ -126,3 +129,14 @@ def test_the_size_of_a_range_costs_nothing(inventory):
     vm = inventory.vm(f"NIC=[NETWORK_ID={oid}, IP=10.255.255.255] NIC=[NETWORK_ID={oid}]")
     assert [nic["IP"] for nic in vm.spec.vectors("NIC")] == ["10.255.255.255", "10.0.0.0"]
     assert len(Network.load(inventory, oid).body()) < 2000
+
+
+def test_a_refused_deletion_names_both_vms_and_held_addresses():
+    with closing(Networks()) as zone:
+        oid = zone.network("NAME=n VN_MAD=bridge AR=[TYPE=IP4, IP=192.0.2.1, SIZE=9]")
+        zone.admin("vn.hold", oid, TemplateArgument.parse("LEASES=[IP=192.0.2.9]"))
+        with pytest.raises(Failure, match=r"in use\. First release its held"):
+            zone.admin("vn.delete", oid)
+        zone.vm(f"NIC=[NETWORK_ID={oid}]")
+        with pytest.raises(Failure, match=r"used by 1 VM.* Also release its held"):
+            zone.admin("vn.delete", oid)

@@ -76,9 +76,12 @@ def _apply_update(draft: Draft, network: Network) -> None:
 
 
 def _delete_blocker(call: Call, network: Network) -> str | None:
-    """Return why a network cannot be deleted (it has addresses on hold), or None."""
-    is_held = lease_holders.has_holds(call, network)
-    return f"{lease_holders.IN_USE} First release its held addresses" if is_held else None
+    """Return all that prevents the deletion of a network with addresses on hold, or else None."""
+    if not lease_holders.has_holds(call, network):
+        return None
+    if others := dependents.obstacle(call, network):
+        return f"{others} Also release its held addresses"
+    return f"{lease_holders.IN_USE} First release its held addresses"
 
 
 def _cascade(draft: Draft, network: Network) -> None:
