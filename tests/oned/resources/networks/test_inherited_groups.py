@@ -122,6 +122,21 @@ def test_a_range_keeps_its_groups_until_an_update_names_them(zone):
         assert zone.groups() == expected
 
 
+@pytest.mark.parametrize(
+    "text", ["SECURITY_GROUPS={}", "AR=[TYPE=IP4, IP=192.0.2.1, SIZE=1, SECURITY_GROUPS={}]"]
+)
+def test_a_network_template_names_only_groups_that_its_editor_may_use(zone, text):
+    oid = zone.admin("vntemplate.allocate", parse(f"NAME=t VN_MAD=fw {text.format(STRICT)}"))
+    zone.admin("vntemplate.chown", oid, ALICE.uid, -1)
+    zone(ALICE, "one.vntemplate.update", oid, parse("DNS=192.0.2.53"), 1)
+    network = zone(ALICE, "one.vntemplate.instantiate", oid, "own", parse(""))
+    assert str(STRICT) in zone.shown(".//SECURITY_GROUPS", "vn", network)
+    for group, error in ((OTHER, "Not authorized"), (999, "999")):
+        with pytest.raises(Failure, match=error):
+            zone(ALICE, "one.vntemplate.update", oid, parse(text.format(group)), 1)
+    zone(ALICE, "one.vntemplate.update", oid, parse(text.format(WEB)), 1)
+
+
 def test_a_change_reaches_the_nics_that_inherit_without_an_operation(zone):
     for nic in (NIC, OWN, "NIC=[NETWORK_ID=1, INHERITED_SECURITY_GROUPS=0]"):
         zone.run(nic)

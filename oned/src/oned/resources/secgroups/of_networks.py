@@ -1,4 +1,4 @@
-"""Checks the security groups that a network or its address ranges newly name."""
+"""Checks the security groups that a network, a network template or their ranges newly name."""
 
 from collections.abc import Mapping
 
@@ -28,14 +28,32 @@ def check(call: Call, network: Network, former: Network | None, preset: Template
         known = before.get(-1, set()) | before.get(range_id, set()) | {DEFAULT}
         if (after[-1] | after[range_id]) - known and not filtering.is_filtered(link):
             raise filtering.unenforced(link, network.oid)
-    offered = filtering.group_ids(preset).union(*map(filtering.group_ids, preset.vectors("AR")))
+    _authorize(call, _all(after) - _all(before), _named(preset))
+    if former and before[-1] and not _all(after):
+        call.warn("Without security groups, a NIC passes no traffic. The group default has ID 0.")
+
+
+def check_template(call: Call, new: Template, old: Template) -> None:
+    """Refuse a group that a tenant adds to a network template, unless the tenant may use it.
+
+    Its instances need no right to the group.
+    """
+    if not call.caller.is_admin:
+        _authorize(call, _named(new) - _named(old), set())
+
+
+def _authorize(call: Call, ids: set[int], offered: set[int]) -> None:
+    """Refuse a missing group among ``ids``, and require USE on those that are not ``offered``."""
     with checks.about(GROUPS):
-        for oid in sorted(_all(after) - _all(before) - {DEFAULT}):
+        for oid in sorted(ids - {DEFAULT}):
             group = call.view(SecurityGroup, oid)
             if oid not in offered:
                 call.authorize(needs(Right.USE, group, SecurityGroup.KIND))
-    if former and before[-1] and not _all(after):
-        call.warn("Without security groups, a NIC passes no traffic. The group default has ID 0.")
+
+
+def _named(template: Template) -> set[int]:
+    """Return the groups that a network template and its ranges name."""
+    return filtering.group_ids(template).union(*map(filtering.group_ids, template.vectors("AR")))
 
 
 def _all(by_range: Mapping[int, set[int]]) -> set[int]:

@@ -28,6 +28,7 @@ from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.resources import clusters
 from oned.resources.networks import attributes, definitions, links, methods, spoofing, vlan_ids
 from oned.resources.networks.model import SIZE_MAX, Network
+from oned.resources.secgroups import of_networks
 from oned.template import Template, types
 
 KIND = Kind(
@@ -68,6 +69,7 @@ def _check(call: Call, found: NetworkTemplate, old: Template) -> None:
     _clusters(new)
     for vector in definitions.vectors_of(new, call):
         checks.review(call, attributes.RANGE, vector)
+    of_networks.check_template(call, new, old)
     links.check_mtu(call, [new, *new.vectors("AR")], [old, *old.vectors("AR")])
     # Instances get a template's VLAN IDs without any rule of their owner's groups.
     if not call.caller.is_admin and vlan_ids.tagging(new) != vlan_ids.tagging(old):
