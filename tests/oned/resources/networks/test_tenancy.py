@@ -66,6 +66,39 @@ def test_a_network_closes_when_a_tenant_gets_it(zone, text, owner, is_open):
     assert zone.admits_bob() == is_open
 
 
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize(
+    ("text", "group", "mode", "is_open"),
+    [
+        ("", 100, "660", False),
+        ("", 100, "600", True),
+        ("", 100, "664", True),
+        ("", 1, "660", True),
+        ("EXPLICIT_ACCESS=NO", 100, "660", True),
+    ],
+)
+def test_a_network_closes_when_it_is_shared_with_one_group(
+    zone, order, *, text, group, mode, is_open
+):
+    assert zone.admin("group.allocate", "dev") == 100
+    oid = zone.network(f"NAME=n {OWN} {RANGE} {text}")
+    bits = map(int, f"{int(mode, 8):09b}")
+    for method, *values in [("vn.chown", -1, group), ("vn.chmod", *bits)][::order]:
+        zone.admin(method, oid, *values)
+    assert zone.admits_bob() == is_open
+    assert ("YES" in zone.shown("TEMPLATE/EXPLICIT_ACCESS", "vn", oid)) != is_open
+
+
+def test_a_network_that_a_group_has_long_shared_stays_open(zone):
+    group = zone.admin("group.allocate", "dev")
+    oid = zone.admin("vn.allocate", parse(f"NAME=n {OWN} {RANGE}"), -1, group)
+    assert not zone.admits_bob()
+    with zone.draft() as draft:
+        draft.edit(Network, oid).template.remove("EXPLICIT_ACCESS")
+    zone.admin("vn.chmod", oid, -1, -1, -1, 1, 1, -1, -1, -1, -1)
+    assert zone.admits_bob()
+
+
 def test_a_stored_network_closes_at_once_and_keeps_its_nics(zone):
     zone.write(levels.reached(Level.MAINTENANCE))
     zone.network(f"NAME=n {OWN} {RANGE}")

@@ -294,7 +294,9 @@ class _Share(Form):
             await self.load()
         notes = list(self._obstacles())
         is_for_group = self.values["USERS"] == OWN_GROUP
-        if self._can_close and self._wanted.is_private != self._target.is_private:
+        # The chmod closes a network that it leaves to its group alone.
+        is_opened = "USERS" in self.changed and self.values["USERS"] == VDCS
+        if self._can_close and (is_opened or self._wanted.is_private != self._target.is_private):
             text = f"{EXPLICIT_ACCESS} = {types.BOOLEAN.format(self._wanted.is_private)}"
             await send(ApiCall("one.vn.update", answer, text, APPEND))
         for dependency in self._added:

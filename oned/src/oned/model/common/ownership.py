@@ -20,6 +20,9 @@ from oned.model.pools.objects import PoolObject
 CHOWNED = Reactions()
 """An object got another user or group. The table still has the former ones."""
 
+CHMODDED = Reactions()
+"""``register_chmod``'s method set an object's permissions. The table has the former ones."""
+
 BITS = tuple(
     integer(f"{who}_{right}") for who in ("owner", "group", "other") for right in ("u", "m", "a")
 )
@@ -66,7 +69,8 @@ def register_chmod[T: PoolObject](registry: Registry, resource: Resource[T]) -> 
         """Change and store an object's permissions, if the caller may. Return its ID."""
         target = call.load(resource.model, oid)
         set_permissions(call, target, bits)
-        save(call, target)
+        with Draft(call) as draft:
+            CHMODDED.run(draft, draft.update(target))
         return oid
 
     registry.write(

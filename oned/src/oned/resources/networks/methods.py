@@ -204,6 +204,7 @@ def set_up(
     links.apply(draft, network, preset)
     tenancy.check(call, network, preset)
     tenancy.close(call, network)
+    tenancy.close_for_group(draft, network)
     overlaps.check(call, network)
     sealing.seal(draft, Network.KIND, new, old=Template())
     RESOURCE.quota(call, network.uid, network.oid)(network)

@@ -1,13 +1,14 @@
 """Keeps other tenants out of a tenant's network: out of the object, and out of its VLAN.
 
-A network gets EXPLICIT_ACCESS = YES when a tenant comes to own it, unless it has a value. A link is
-exclusive if no other user's network can reach the guests on it.
+A network gets EXPLICIT_ACCESS = YES when a tenant comes to own it, or when it is shared with a
+tenant's group alone, unless it has a value. A link is exclusive if no other user's network can
+reach the guests on it.
 """
 
 from collections.abc import Iterable
 from functools import partial
 
-from oned.model.access.callers import ONEADMIN
+from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
@@ -16,7 +17,7 @@ from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized
 from oned.model.calls.slices import QUERY, Steps
-from oned.model.common.ownership import CHOWNED
+from oned.model.common.ownership import CHMODDED, CHOWNED
 from oned.model.tables.levels import Level
 from oned.resources.networks import bridges, drivers, links, spoofing, vlan_ids
 from oned.resources.networks.attributes import EXPLICIT_ACCESS
@@ -35,16 +36,57 @@ def is_tenant(call: Call, uid: int) -> bool:
 
 def close(call: Call, network: Network) -> bool:
     """Set EXPLICIT_ACCESS in a tenant's network that lacks it. Return True if that changed it."""
-    is_unsaid = not (network.is_reservation or network.template.get(EXPLICIT_ACCESS))
-    if is_due := is_unsaid and is_tenant(call, network.uid):
+    if is_due := _is_unsaid(network) and is_tenant(call, network.uid):
         network.template.set(EXPLICIT_ACCESS, "YES")
     return is_due
 
 
+@CHMODDED.of(Network)
+def close_for_group(draft: Draft, network: Network) -> None:
+    """Close a network that has just come to be shared with a tenant's group alone, and say so.
+
+    One that was so shared before stays open, because other groups may depend on it.
+    """
+    if not (_is_unsaid(network) and _is_for_group(network)):
+        return
+    former = Network.load(draft.call.reader, network.oid)
+    if former is None or former.gid != network.gid or not _is_for_group(former):
+        network.template.set(EXPLICIT_ACCESS, "YES")
+        draft.call.warn(
+            f"The network is now closed to groups other than {network.gname}. Their VMs keep their"
+            f" addresses. To open it, set {EXPLICIT_ACCESS} = NO"
+        )
+
+
+def _is_unsaid(network: Network) -> bool:
+    """Return True if a network is no reservation, and has no value for EXPLICIT_ACCESS."""
+    return not (network.is_reservation or network.template.get(EXPLICIT_ACCESS))
+
+
+def _has_tenant_group(network: Network) -> bool:
+    """Return True unless the network's group is oneadmin, or users, which every new user gets."""
+    return network.gid not in (ONEADMIN, USERS_GROUP)
+
+
+def _is_for_group(network: Network) -> bool:
+    """Return True if the permissions let a tenant's group use the network, and not everybody."""
+    mode = network.permissions
+    return _has_tenant_group(network) and mode.group(Right.USE) and not mode.other(Right.USE)
+
+
 @CHOWNED.of(Network)
 def _close_given(draft: Draft, network: Network) -> None:
-    """Close a network that was given to a tenant."""
+    """Close a network that was given to a tenant, or to a tenant's group that may use it.
+
+    If the group may not, closing would lock it out too, so the caller is only told.
+    """
     close(draft.call, network)
+    close_for_group(draft, network)
+    if _is_unsaid(network) and _has_tenant_group(network) and not _is_for_group(network):
+        draft.call.warn(
+            f"The network stays open to other groups. To keep it for {network.gname}:"
+            f" onevnet chmod {network.oid} 640"
+        )
 
 
 def _close_stored(draft: Draft, oid: int) -> None:
