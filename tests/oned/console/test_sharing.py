@@ -65,6 +65,14 @@ async def test_a_network_is_closed_and_opened_again(admin, alice, bob, one):
     assert "data" in await alice.view(view="network", id=0)
 
 
+@pytest.mark.usefixtures("bob")
+async def test_a_groups_public_network_can_be_left_to_the_vdcs(admin, alice, one):
+    await one("vn.chown", await one("vn.allocate", LAN, -1), -1, 100)
+    await one("vn.chmod", 0, 1, 1, 0, 1, 0, 0, 1, 0, 0)
+    await submit(admin, "vn-share", 0, USERS="vdcs")
+    assert "data" in await alice.view(view="network", id=0)
+
+
 async def test_a_new_network_can_be_one_groups_alone(admin, alice, bob):
     await submit(admin, "vn-create", NAME="lan", IP="10.0.0.0/24", GROUP="100")
     await bob("vm.allocate", VM, True)

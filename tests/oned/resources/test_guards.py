@@ -175,7 +175,7 @@ def test_a_fence_device_stays_and_goes_with_its_agent(zone):
     [
         ("", "FILTER_IP_SPOOFING", "YES", True),
         ("", "FILTER_IP_SPOOFING", "NO", False),
-        ("", "SECURITY_GROUPS", "0", False),
+        ("", "SECURITY_GROUPS", "0", True),
         ('SECURITY_GROUPS=""', "SECURITY_GROUPS", "0", True),
         ("", "VLAN_ID", "7", True),
         ("VLAN_ID=5", "VLAN_ID", "7", False),
