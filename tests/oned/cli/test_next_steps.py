@@ -95,7 +95,7 @@ async def test_a_recursive_deletion_names_the_images_that_stay(typed, tmp_path, 
     assert await typed("onevm", "create", path, "--hold") == (0, "ID: 0\n", "")
     code, out, error = await typed("onetemplate", "delete", "golden", "--recursive")
     assert (code, out) == (0, "")
-    assert "Image 0 (os) was kept. It was not made for this template." in error
+    assert "Image 0 (os) was kept. It is not known to have been made for this template." in error
 
 
 def test_the_audit_trail_explains_an_error_code(capsys):

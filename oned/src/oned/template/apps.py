@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from lxml.etree import _Element
 
 NAMING_IMAGE = ("IMAGE", "IMAGE_ID", "IMAGE_UID", "IMAGE_UNAME")
+OWN_IMAGES = "OWN_IMAGES"
+"""In the update of a VM template, the IDs of the images that the client has made for it."""
 POSITION = "POSITION"
 """In the DISK of an app: its place among all disks, which include volatile ones."""
 

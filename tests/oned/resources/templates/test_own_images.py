@@ -2,21 +2,21 @@
 
 import pytest
 
-from oned.model.tables.levels import FLOOR, LATEST
+from oned.model.tables.levels import FLOOR, LATEST, reached
 from oned.resources.images import Image, State
 from oned.resources.templates.own_images import ROWS
 from tests.oned.resources.support import storage_zone
 from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, new_call
-from tests.oned.resources.support.inventory import CAPACITY, Inventory
+from tests.oned.resources.support.inventory import CAPACITY
 from tests.oned.resources.support.scheduling_zone import parse
 
 COPY = 3
 """The first image after those of the inventory."""
 
 
-@pytest.fixture(params=[FLOOR, LATEST])
-def zone(request):
-    return Inventory(level=request.param)
+@pytest.fixture
+def zone(inventory):
+    return inventory
 
 
 def template(zone, name, text, app=-1) -> int:
@@ -52,7 +52,7 @@ def test_a_renamed_clone_takes_its_copy_and_says_what_it_keeps(zone):
     zone(ALICE, "one.template.rename", oid := cloned(zone), "other")
     deleted, said = undo(zone, oid)
     assert deleted == [COPY]
-    assert said.startswith("Image 1 (cd) was kept. It was not made for this template.")
+    assert said.startswith("Image 1 (cd) was kept. It is not known to have been made for")
     storage_zone.finish(zone, COPY)
     assert not ROWS.find(zone)
 
@@ -95,27 +95,31 @@ def test_a_locked_copy_stays(zone):
     assert "(db-disk-0) was kept. It is locked" in said
 
 
-@pytest.mark.parametrize(
-    ("name", "seconds", "is_own"),
-    [
-        ("alpine", 5, True),
-        ("alpine-0", 5, True),
-        ("alpine-disk-1", 5, True),
-        ("tools", 5, False),
-        ("alpine", 100_000, False),
-    ],
-)
-def test_an_export_is_told_by_its_name_and_time(zone, name, seconds, is_own):
-    image = exported(zone, name)
-    zone.now += seconds
-    assert undo(zone, template(zone, "alpine", f"DISK=[IMAGE_ID={image}]"))[0] == [image] * is_own
+@pytest.mark.parametrize("level", [FLOOR, LATEST])
+@pytest.mark.parametrize("origin", ["", "FROM_APP=7", "SAVED_IMAGE_ID=0"])
+@pytest.mark.parametrize("name", ["app", "app-disk-1", "other-disk-0"])
+def test_a_name_and_a_time_make_no_image_a_templates_own(zone, level, name, origin):
+    zone.write(reached(level))
+    zone.imported(image := zone.image(f"NAME={name}"))
+    zone(ALICE, "one.image.update", image, parse(f"{origin} LABELS=mine"), 1)
+    oid = template(zone, "app", f"DISK=[IMAGE_ID={image}]")
+    zone(ALICE, "one.template.update", oid, parse("CPU=2"), 1)
+    deleted, said = undo(zone, oid)
+    assert (deleted, f"oneimage delete {image}" in said) == ([], True)
 
 
-def test_a_disk_that_a_client_saved_much_later_is_the_templates(zone):
+def test_a_copy_without_a_record_is_kept_and_listed(zone):
+    zone.write(reached(FLOOR))
+    deleted, said = undo(zone, cloned(zone))
+    assert (deleted, "(db-disk-0) was kept" in said) == ([], True)
+
+
+def test_a_client_declares_the_images_that_it_has_saved(zone):
     oid = template(zone, "golden", "DISK=[IMAGE=linux]")
-    zone.now += 100_000
-    zone.imported(image := zone.image("NAME=golden-disk-0 SAVED_IMAGE_ID=0"))
-    zone(ALICE, "one.template.update", oid, parse(f"DISK=[IMAGE_ID={image}]"), 1)
+    zone.imported(image := zone.image("NAME=saved"))
+    update = f'DISK=[IMAGE_ID={image}] DISK=[IMAGE=cd] OWN_IMAGES="{image},2"'
+    zone(ALICE, "one.template.update", oid, parse(update), 1)
+    assert "OWN_IMAGES" not in zone(ALICE, "one.template.info", oid, False, False)
     assert undo(zone, oid)[0] == [image]
 
 

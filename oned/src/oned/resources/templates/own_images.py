@@ -1,8 +1,7 @@
 """Knows which images were made for a VM template, and deletes those with it.
 
 A template's *own* images are the copies that a clone, a restore, a saved VM or a marketplace export
-made for it. It merely names all others. A row records that. Where there is none, because a client
-or an earlier release made the copies, their names and times must leave no doubt.
+made for it. It merely names all others. A row records that, since a name or a time proves nothing.
 """
 
 import re
@@ -17,7 +16,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import dependents, references
-from oned.model.pools.objects import NO_OID
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources import images
@@ -25,12 +23,10 @@ from oned.resources.images import Image
 from oned.resources.markets.exports import FROM_APP
 from oned.resources.vms.storage import disks, file_images
 from oned.template import Template
+from oned.template.apps import OWN_IMAGES
 
-_MAKING_SECONDS = 3600
-"""How long a client may take to create a template and its images."""
-_OF_DISK = r"-disk-[0-9]+(-[0-9a-f]+)?"
-"""The end of a copy's name. The last part is added if the name was taken."""
-_OF_APP = r"(-[0-9]+)?"
+_EXPORT_SECONDS = 3600
+"""How long a client may take to create an app's images and its template."""
 
 
 class OwnImage(NamedTuple):
@@ -46,7 +42,6 @@ class Stored(Protocol):
 
     oid: int
     uid: int
-    name: str
     regtime: int
     template: Template
 
@@ -59,14 +54,26 @@ def record_new(draft: Draft, made: Stored) -> None:
             _record(draft, int(number), made)
 
 
-def adopt(draft: Draft, made: Stored, app_id: int = NO_OID) -> None:
-    """Record the images that a client has just created for a new or updated template as its own.
-
-    ``app_id`` is the marketplace app that the template comes from, or -1.
-    """
+def record_exported(draft: Draft, made: Stored, app_id: int) -> None:
+    """Record the images that the export of an app has just created for a new template."""
     for image in _named(draft.call, made) if draft.call.has(ROWS.level) else ():
-        is_exported = app_id >= 0 and _is_export(image, app_id) and _is_recent(image, made)
-        if (is_exported or _looks_own(image, made)) and not draft.get(ROWS, image.oid):
+        is_recent = made.regtime - image.regtime <= _EXPORT_SECONDS
+        is_free = image.uid == made.uid and not draft.get(ROWS, image.oid)
+        if _is_export(image, app_id) and is_recent and is_free:
+            _record(draft, image.oid, made)
+
+
+def record_declared(draft: Draft, made: Stored) -> None:
+    """Remove OWN_IMAGES from an updated template, and record the images that it lists by ID.
+
+    Only those count that the template names, that the caller may manage, and that no other owns.
+    """
+    call = draft.call
+    listed = made.template.get(OWN_IMAGES).replace(",", " ").split()
+    made.template.remove(OWN_IMAGES)
+    for image in _named(call, made) if listed and call.has(ROWS.level) else ():
+        may_manage = call.may(needs(Right.MANAGE, image, Image.KIND, lock=False))
+        if str(image.oid) in listed and may_manage and not draft.get(ROWS, image.oid):
             _record(draft, image.oid, made)
 
 
@@ -106,8 +113,8 @@ def _reason_to_keep(call: Call, image: Image, deleted: Stored) -> str:
     """Return why an image must outlast a template that names it, or "" if it need not."""
     row = ROWS.get(call.reader, image.oid) if call.has(ROWS.level) else None
     advice = f"If you no longer need it, run: oneimage delete {image.oid}"
-    if not (row.template_id == deleted.oid if row else _looks_own(image, deleted)):
-        return f"It was not made for this template. {advice}"
+    if row is None or row.template_id != deleted.oid:
+        return f"It is not known to have been made for this template. {advice}"
     if image.uid != deleted.uid:
         return f"It has another owner than the template. {advice}"
     others = []
@@ -118,31 +125,10 @@ def _reason_to_keep(call: Call, image: Image, deleted: Stored) -> str:
     return f"It is used by {dependents.describe(call, others)}. {advice}" if others else ""
 
 
-def _looks_own(image: Image, made: Stored) -> bool:
-    """Return True if an image has the name and the time of a copy that was made for a template.
-
-    The zone creates its copies in the same second as the template, which tells them after a rename.
-    """
-    is_at_once = image.regtime == made.regtime and re.search(rf"{_OF_DISK}\Z", image.name)
-    ending = f"{_OF_DISK}|{_OF_APP}" if FROM_APP in image.template else _OF_DISK
-    is_named = re.fullmatch(f"{re.escape(made.name)}(?:{ending})", image.name)
-    return bool(is_at_once or is_named) and _is_recent(image, made)
-
-
 def _is_export(image: Image, app_id: int) -> bool:
     """Return True if an image comes from this app, or is named like a disk of an exported app."""
     source = image.template.get(FROM_APP)
-    return source == str(app_id) or bool(source and re.search(rf"{_OF_DISK}\Z", image.name))
-
-
-def _is_recent(image: Image, made: Stored) -> bool:
-    """Return True if the template's owner has an image from about the template's creation.
-
-    ``onevm save`` creates the template first, and its copies may take any time.
-    """
-    later = image.regtime - made.regtime
-    is_saved = later > 0 and "SAVED_IMAGE_ID" in image.template
-    return image.uid == made.uid and (is_saved or abs(later) <= _MAKING_SECONDS)
+    return source == str(app_id) or bool(source and re.search(r"-disk-[0-9]+\Z", image.name))
 
 
 def _named(call: Call, found: Stored) -> list[Image]:

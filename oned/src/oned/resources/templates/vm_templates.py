@@ -148,7 +148,7 @@ RESOURCE: Resource[VmTemplate] = Resource(
     authorship=AUTHORSHIP,
 )
 ownership.CHOWNED.of(VmTemplate)(authorized_keys.warn_after_chown)
-UPDATED.of(VmTemplate)(own_images.adopt)
+UPDATED.of(VmTemplate)(own_images.record_declared)
 weak_references.declare(
     VmTemplate,
     "template",
@@ -253,7 +253,8 @@ def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
     spec.check_template(new, vouched)
     with Draft(call) as draft:
         stored = insert(draft, new.get("NAME"), new, is_trusted=call.caller.is_admin or is_copied)
-        own_images.adopt(draft, stored, app_id)
+        if app_id != NO_OID:
+            own_images.record_exported(draft, stored, app_id)
     return stored.oid
 
 

@@ -77,6 +77,7 @@ class Export:
                 self._create_template(app, template, vm_name)
             else:
                 oid = self.created.call("one.template.clone", base, vm_name, False)
+                template.set(apps.OWN_IMAGES, str(image[0]))
                 self._session.call("one.template.update", oid, template.to_text(), 1)
 
     def _export_template(self, app: _Element, name: str, vm_name: str) -> None:

@@ -17,6 +17,7 @@ from oned.cli.toolkit.outages import POLL_SECONDS, through_outages
 from oned.cli.toolkit.resource import CommandError
 from oned.model.vm_states import State
 lazy from oned.cli.toolkit.session import Session
+lazy from oned.template import apps
 
 _IMAGE_LOCKED = (4, 9, 10)
 _IMAGE_ERROR = 5
@@ -75,7 +76,7 @@ def _delete(session: Session, noun: str, oids: Iterable[int]) -> None:
 
 
 def _disks(template: _Element, vm: _Element, images: dict[str, int]) -> str:
-    """Return the template's DISK attributes as text, changed to use the new images.
+    """Return the template's DISK attributes as text, changed to use and own the new images.
 
     ``images`` maps disk IDs to image IDs. The template's disks are in the order of the VM's.
 
@@ -93,4 +94,4 @@ def _disks(template: _Element, vm: _Element, images: dict[str, int]) -> str:
             items.pop("SIZE", None)
             items["IMAGE_ID"] = str(image)
         disks.append(("DISK", items))
-    return template_text(*disks)
+    return template_text(*disks, (apps.OWN_IMAGES, ",".join(map(str, images.values()))))
