@@ -95,8 +95,8 @@ def test_a_copy_can_run_beside_the_original(zone, option, nics):
 
 def test_a_pinned_vm_comes_back_with_its_nodes_and_devices(zone):
     nodes = "NUMA_NODE=[TOTAL_CPUS=1, MEMORY=32] NUMA_NODE=[TOTAL_CPUS=1, MEMORY=96]"
-    pinned = f"VCPU=2 TOPOLOGY=[PIN_POLICY=THREAD] {nodes} PCI=[CLASS=0302] DISK=[IMAGE_ID=0]"
-    zone.describe(zone.vm(pinned, ONEADMIN).body())
+    pinned = f"VCPU=2 TOPOLOGY=[PIN_POLICY=THREAD] {nodes} PCI=[CLASS=0302]"
+    zone.describe(zone.vm(pinned + " DISK=[IMAGE_ID=0]" * 4, ONEADMIN).body(), ("disk.0", "disk.3"))
     zone.admin("image.restore", BACKUP, 1, text(""))
     zone.finish()
     zone.admin("template.instantiate", 0, "", True, text(""), False)
@@ -116,6 +116,7 @@ def test_one_disk_of_an_increment_is_restored_without_a_template(zone):
 def test_a_backup_of_opennebula_is_restored_with_its_price_but_no_secrets_of_others(zone):
     with zone.draft() as draft:
         draft.edit(Image, BACKUP).template.set("BACKUP_JOB_ID", "5")
+        draft.edit(Image, BACKUP).template.remove("BACKUP_DISKS")
     zone(ALICE, "one.image.update", BACKUP, text("BACKUP_JOB_ID=6"), 0)
     zone.describe(OF_OPENNEBULA)
     assert zone(ALICE, "one.image.restore", BACKUP, 1, text("")) == "0 4"
@@ -150,3 +151,24 @@ def test_a_damaged_description_or_a_selection_gives_no_template(zone):
     zone.back_up()
     with pytest.raises(Failure, match="selected disk backup"):
         zone.admin("image.restore", BACKUP + 1, 1, text(""))
+
+
+def test_a_restore_gives_a_disk_that_was_detached_since(zone):
+    zone.admin("vm.detach", 0, 3), zone.finish()
+    assert zone(ALICE, "one.image.restore", BACKUP, 1, text("NAME=web")) == "0 4 5"
+
+
+@pytest.mark.parametrize("options", ["", "DISK_ID=3"])
+@pytest.mark.parametrize(
+    ("body", "disks", "cause"),
+    [
+        (None, ["disk.0"], "its files are missing"),
+        (OF_OPENNEBULA, ["disk.0", "disk.3"], ".*vm.xml"),
+    ],
+    ids=["files", "description"],
+)
+def test_a_restore_fails_rather_than_leave_out_a_disk(zone, body, disks, cause, options):
+    zone.describe(body, disks)
+    with pytest.raises(Failure, match=f"Cannot restore disk 3: {cause}"):
+        zone(ALICE, "one.image.restore", BACKUP, 1, text(options))
+    assert zone(ALICE, "one.image.restore", BACKUP, 1, text("DISK_ID=0")) == "-1 4"

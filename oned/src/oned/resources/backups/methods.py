@@ -13,7 +13,7 @@ from oned.resources.backups import owners
 from oned.resources.datastores import Datastore, backends
 from oned.resources.images import Image, backups, creation, files
 from oned.resources.images import Type as ImageType
-from oned.resources.images.model import BACKUP_MADE_BY
+from oned.resources.images.model import BACKUP_DISKS, BACKUP_MADE_BY
 from oned.resources.templates import vm_copies
 from oned.resources.vms import lifecycle
 from oned.resources.vms.backups import blueprint, contents, firmware_state, locks, pauses, settings
@@ -100,10 +100,7 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
     _check(backup, datastore, only)
     chain = backups.chain(backup, increment)
     saved, disk_ids = contents.describe(call, backup, chain[-1]["source"])
-    if only >= 0 and only not in disk_ids:
-        raise action_error(
-            f"Cannot restore disk {only}, it is not part of the backup", attribute="DISK_ID"
-        )
+    _check_disks(backup, settings.ids(saved.spec.vectors("DISK")), disk_ids, only)
     name = options.get("NAME") or f"{backups.saved_vm(backup)}-{chain[-1]['source']}"
     image_ids = {}
     with Draft(call) as draft:
@@ -154,6 +151,32 @@ def _check(backup: Image, datastore: Datastore, only: int) -> None:
     if only < 0 and checks.is_yes(backup.template, "BACKUP_SELECTED_DISKS"):
         raise action_error(
             "Cannot restore a VM from a selected disk backup. Give a DISK_ID", attribute="DISK_ID"
+        )
+
+
+def _check_disks(backup: Image, described: set[int], stored: set[int], only: int) -> None:
+    """Refuse a restore that would lack one of the backup's disks, or the single disk ``only``.
+
+    ``described`` are the disks of the backup's VM, and ``stored`` those that have files.
+    """
+    # Only the list of a backup that this zone has made is known to be exact.
+    held = stored | backup.backup_disk_ids if BACKUP_DISKS in backup.template else stored
+    if only >= 0 and only not in held:
+        raise action_error(
+            f"Cannot restore disk {only}, it is not part of the backup", attribute="DISK_ID"
+        )
+    for number in sorted(held) if only < 0 else [only]:
+        if number not in stored:
+            cause = "its files are missing in the backup datastore"
+        elif number in described:
+            continue
+        elif backups.is_dummy(backup):
+            cause = "it was detached, and a dummy host's backup has only the VM's present disks"
+        else:
+            cause = "the backup's vm.xml does not describe it"
+        raise action_error(
+            f"Cannot restore disk {number}: {cause}. Restore the other disks by their DISK_ID",
+            attribute="DISK_ID",
         )
 
 
