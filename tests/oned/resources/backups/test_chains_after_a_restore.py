@@ -247,3 +247,19 @@ def test_the_merge_of_an_ended_chain_is_found_and_stays_out_of_the_new_one(zone)
     zone.restore(saved)
     zone.survey(), zone.reclaim()
     assert zone.listed() == before
+
+
+@pytest.mark.parametrize("is_given_later", [True, False])
+def test_a_backup_that_is_found_goes_to_the_vms_later_owner(zone, is_given_later):
+    saved = zone.save()
+    if not is_given_later:
+        zone.admin("vm.chown", 0, 3, -1)
+    zone.back_up(reset=True)
+    zone.restore(saved)
+    zone.now += 100
+    if is_given_later:
+        zone.admin("vm.chown", 0, 3, -1)
+    zone.survey()
+    assert "add it for bob" in zone.admin("zone.reclaim", 0, 0, True, "")
+    zone.reclaim()
+    assert Image.load(zone, max(zone.backups())).uname == "bob"

@@ -76,7 +76,7 @@ class ReclaimingZone(RestoredZone):
             self.do("vm.migrate", oid, target, False, False, -1, int(powers_off))
             image = self.add_image(f"extra-{oid}", "")
             self.do("vm.attach", oid, parse(f"DISK=[IMAGE_ID={image}]"))
-            self._back_up_vm(oid, vault)
+            self.back_up_vm(oid, vault)
             vm = self.vm(oid)
             assert (vm.lifecycle_state, vm.record.hid) == (State.RUNNING, target)
             assert len(vm.backups.images) == 1
@@ -88,7 +88,7 @@ class ReclaimingZone(RestoredZone):
         assert not self.known.rows("SELECT * FROM system_attributes WHERE name LIKE 'VNC%'")
         assert not self.known.rows("SELECT * FROM vm_accounting WHERE etime = 0")
 
-    def _back_up_vm(self, oid, vault):
+    def back_up_vm(self, oid, vault):
         self.call("vm.backup", oid, vault, False)
         while sent := self.sent():
             self.answer(min(sent), size_mb=1, details={"source": f"{0xA0000000 + oid:x}"})

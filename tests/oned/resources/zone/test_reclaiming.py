@@ -13,10 +13,11 @@ from oned.model.vm_states import State
 from oned.resources.hosts import inventory
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
+from oned.resources.vms.history import owners
 from oned.resources.vms.history.ledger import LEDGER
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.resources.zone.reclaiming import decision
-from tests.oned.resources.support.decisions import ALICE
+from tests.oned.resources.support.decisions import ALICE, new_call
 from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, parse
 from tests.oned.resources.support.reclaiming_zone import VAULT, ReclaimingZone
 from tests.oned.resources.support.restored_backups import RestoredBackups
@@ -232,6 +233,25 @@ def test_a_backup_waits_for_an_owner_that_a_federation_may_return(tmp_path):
         assert "wait for user dana" in answer
         set_membership(Membership())
         assert "add it for oneadmin" in zone.admin("zone.reclaim", 0, 0, False, "")
+
+
+@pytest.mark.parametrize("is_locked", [False, True])
+def test_a_reclaimed_change_of_owner_has_the_reactions_of_the_original(zone, is_locked):
+    dana = zone.call("user.allocate", "dana", "a-secret", "core", [])
+    zone.call("vm.chown", zone.deploy("GRAPHICS=[TYPE=vnc, RANDOM_PASSWD=YES]"), ALICE.uid, -1)
+    zone.back_up_vm(0, zone.add_datastore(VAULT))
+    (image,) = zone.vm().backups.images
+    if is_locked:
+        zone.known(ALICE, "one.image.lock", image, 1, False)
+    backup = zone.back_up()
+    zone.known.now += 100
+    zone.call("vm.chown", 0, dana, -1)
+    expected = outline(zone), Image.load(zone.known, image).uid
+    zone.go_back(backup)
+    lines = zone.reclaim()
+    assert (outline(zone), Image.load(zone.known, image).uid) == expected
+    assert (expected[1] == dana) != ("keep their owner" in lines)
+    assert owners.first_line(new_call(zone.known, ALICE), 0) > 0
 
 
 def test_an_overdue_action_does_not_run(zone):

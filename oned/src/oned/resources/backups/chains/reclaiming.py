@@ -27,12 +27,17 @@ from oned.resources.vms.model import Vm
 _CHAIN = ("INCREMENTAL_BACKUP_ID", "LAST_INCREMENT_ID", "LAST_BACKUP_ID", "LAST_DATASTORE_ID")
 
 
-def preview(call: Call, difference: ChainDifference) -> list[str]:
-    """Return one line for each image in ``difference``: what differs, and how it would be fixed."""
+def preview(call: Call, difference: ChainDifference, reclaimed: Vm | None = None) -> list[str]:
+    """Return one line for each image in ``difference``: what differs, and how it would be fixed.
+
+    ``reclaimed`` is the VM as it will be by then, if it is reclaimed first.
+    """
+    vm = reclaimed or call.peek(Vm, difference.vm)
     lines = []
     for change in difference.changes:
         if change.image == NO_OID and change.origin:
-            action = f"add it for {_owner(call, change.origin)[0].name}"
+            user, _ = _heir(call, change.origin, change.increments[-1].date, vm)
+            action = f"add it for {user.name}"
         elif change.increments:
             action = "update its image"
         else:
@@ -72,7 +77,8 @@ def reclaim(draft: Draft, difference: ChainDifference) -> None:
         if objects.exists(call.reader, Image.KIND, change.image):
             image = draft.edit(Image, change.image)
         elif change.origin:
-            image = _add(draft, difference, change.origin, change.increments[0].date)
+            owner = _heir(call, change.origin, change.increments[-1].date, vm)
+            image = _add(draft, difference, owner, change.increments[0].date)
         else:
             continue
         if vm and vm.backups.chain == image.oid and image.increments[-1:] != change.increments[-1:]:
@@ -107,7 +113,7 @@ def relink(draft: Draft, vm: Vm) -> None:
 
 
 def _owner(call: Call, origin: Origin) -> tuple[User, Group]:
-    """Return the user and group who get a recovered backup.
+    """Return the user and group who had the VM when a recovered backup was made.
 
     The original accounts count only if both ID and name still match, since an ID may have been
     reused. The fallbacks are oneadmin for the user, and the user's primary group.
@@ -119,9 +125,23 @@ def _owner(call: Call, origin: Origin) -> tuple[User, Group]:
     return user, group if group and group.name == origin.group.name else call.view(Group, user.gid)
 
 
-def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -> Image:
+def _heir(call: Call, origin: Origin, date: int, vm: Vm | None) -> tuple[User, Group]:
+    """Return the user and group who get a backup that was found, and was stored at ``date``.
+
+    Backups follow their VM, so those are the VM's, if what the zone knows of it is not older than
+    the backup. Otherwise the backup has the later word.
+    """
+    record = vm.record if vm and vm.stime == origin.created else None
+    if vm and record and max(record.stime, record.etime) >= date:
+        user, group = call.peek(User, vm.uid), call.peek(Group, vm.gid)
+        if user and group:
+            return user, group
+    return _owner(call, origin)
+
+
+def _add(draft: Draft, difference: ChainDifference, owner: tuple[User, Group], date: int) -> Image:
     """Insert and return the image for a newly found backup, and charge its owner's quotas."""
-    user, group = _owner(draft.call, origin)
+    user, group = owner
     datastore = draft.edit(Datastore, difference.datastore)
     image = images.build(difference.vm, datastore, date)
     image.uid = user.oid

@@ -8,8 +8,10 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import NO_EGID, User
 from oned.model.common import sealing, usage
+from oned.model.common.ownership import CHOWNED
 from oned.model.tables import series
 from oned.resources.backups import chains
+from oned.resources.images import Image
 from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vmgroups.model import MEMBERS, VmGroup
@@ -50,7 +52,6 @@ def book(intake: Intake, former: Vm | None) -> None:
     spec.set_automatic_requirements(vm, sorted(spec.clusters(intake.call, vm) or ()))
     _claim_uuid(intake)
     _join_group(intake)
-    _schedule(intake, keeps_owner=keeps_owner)
     _continue_history(intake, former)
     job = intake.reference(BackupJob, vm.backups.job)
     chains.relink(draft, vm)
@@ -58,6 +59,29 @@ def book(intake: Intake, former: Vm | None) -> None:
         intake.note(f'it is no longer in backup job "{job.name}": add it again')
     usage.charge(draft, vm.uid, vm.gid, demand.usage(vm), check=False)
     draft.reinstate(vm)
+    _follow_owner(intake, former)
+    _schedule(intake, keeps_owner=keeps_owner)  # Afterwards, because they have followed already.
+
+
+def _follow_owner(intake: Intake, former: Vm | None) -> None:
+    """Run the reactions to a change of owner that the database has missed, and note their warnings.
+
+    If the database lacks the VM, only note the backups that belong to other users.
+    """
+    call = intake.call
+    vm = intake.vm
+    if former is None:
+        for image in Image.load_all(call.reader, vm.backups.images):
+            if image.uid != vm.uid:
+                intake.note(f"backup {image.oid} stays with {image.uname}: see 'oneimage chown'")
+    elif (former.uid, former.gid) != (vm.uid, vm.gid):
+        known = set(call.warnings)
+        egid = vm.egid  # A limit in the record was set after the change, or has outlasted it.
+        CHOWNED.run(intake.draft, vm)
+        vm.egid = egid
+        for warning in call.warnings:
+            if warning not in known:
+                intake.note(warning)
 
 
 def _claim_uuid(intake: Intake) -> None:

@@ -70,7 +70,9 @@ def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> s
     waits = _waits(call, backups)
     obstacles += [text for text in waits if text not in obstacles]
     ready = [] if waits else backups
-    effects += [line for chain in ready for line in chains.preview(call, chain)]
+    drafted = trial.drafted if trial else ()
+    reclaimed = next((it for it in drafted if isinstance(it, Vm) and it.oid == vm_id), None)
+    effects += [line for chain in ready for line in chains.preview(call, chain, reclaimed)]
     if not (trial or ready):
         result = Result.BLOCKED if obstacles else Result.NONE
         if obstacles and not check_only:  # The audit trail must not call this a success.
