@@ -161,3 +161,20 @@ def test_a_new_owner_restores_none_of_the_former_owners_texts(zone, keeps_vm):
     template = int(zone(BOB, "one.image.restore", FIRST, 1, text("")).split()[0])
     body = zone(BOB, "one.template.info", template, False, True)
     assert ("secret" in body, "public" in body) == (False, keeps_vm)
+
+
+@pytest.mark.parametrize(
+    ("method", "given", "warning"),
+    [
+        ("backupjob.allocate", "BACKUP_VMS=ALL", "The job has no DATASTORE_ID"),
+        ("backupjob.allocate", "BACKUP_VMS=0", "The job has no DATASTORE_ID"),
+        ("backupjob.allocate", f"BACKUP_VMS=0 DATASTORE_ID={VAULT}", ""),
+        ("vm.schedadd", "SCHED_ACTION=[ACTION=backup, TIME=+60]", "No datastore was chosen"),
+        ("vm.schedadd", f"SCHED_ACTION=[ACTION=backup, TIME=+60, ARGS={VAULT}]", ""),
+    ],
+)
+def test_later_backups_without_a_datastore_get_a_warning(zone, method, given, warning):
+    vm = [zone.boot()] * method.startswith("vm")
+    call = new_call(zone, ALICE, f"one.{method}")
+    METHODS.get(call.method).handler(call, *vm, text(f"NAME=job {given}"))
+    assert [warning in it for it in call.warnings] == [True] * bool(warning)

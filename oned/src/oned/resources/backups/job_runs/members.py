@@ -51,7 +51,8 @@ derive(BackupJob, FOR_ALL, _for_all)
 def follow(draft: Draft, job: BackupJob, former: Template) -> None:
     """Add and remove the job's VMs by comparing its template with the ``former`` one.
 
-    Refuses a new VM or datastore on which the caller lacks rights.
+    Refuses a new VM or datastore on which the caller lacks rights. Warns if the job has VMs, but no
+    datastore for them.
     """
     call = draft.call
     if job.covers_all:
@@ -67,6 +68,11 @@ def follow(draft: Draft, job: BackupJob, former: Template) -> None:
     leave(draft, job, before - after)
     if job.template.get("DATASTORE_ID") != former.get("DATASTORE_ID"):
         _check_datastore(call, job)
+    if (job.covers_all or after) and _datastore(job) < 0:
+        call.warn(
+            "The job has no DATASTORE_ID, so it fails for each VM without an incremental backup."
+            f" Set it with: onebackupjob update {job.oid}"
+        )
 
 
 def leave(draft: Draft, job: BackupJob, vms: Collection[int]) -> None:

@@ -14,7 +14,7 @@ from oned.model.common.ownership import CHOWNED
 from oned.resources.datastores import Datastore
 from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, BACKUP, NAME
-from oned.resources.vms.backups import locks
+from oned.resources.vms.backups import images, locks
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import reading
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, ScheduledAction
@@ -64,18 +64,19 @@ def write(
         new = reading.accept(call, old, vector, may_have_ended=may_have_ended)
     check = locks.check if new.action == BACKUP else needs
     call.authorize(check(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))
-    if new.action == BACKUP and new.args != old.args:
-        _warn_of_datastore(call, new)
+    if new.action == BACKUP and (old.action, old.args) != (BACKUP, new.args):
+        _warn_of_datastore(call, vm, new)
     vm.sched_actions |= {new.id}
     draft.put(SCHEDULES, new)
 
 
-def _warn_of_datastore(call: Call, action: ScheduledAction) -> None:
-    """Warn the caller if a scheduled backup names a datastore that would be refused."""
+def _warn_of_datastore(call: Call, vm: Vm, action: ScheduledAction) -> None:
+    """Warn the caller if a scheduled backup has no datastore, or one that would be refused."""
     _, (_, oid, _) = reading.api_call(action)
     try:
-        if oid != -1 and not call.load_authorized(Datastore, int(oid), Right.USE).is_backup:
-            raise action_error("Datastore needs to be of type BACKUP")
+        if oid != -1:
+            call.load_authorized(Datastore, int(oid), Right.USE)
+        images.datastore_of(call, vm, int(oid))
     except Failure as failure:
         call.warn(f"The scheduled backup would be refused: {failure.text}")
 
