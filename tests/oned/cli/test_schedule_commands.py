@@ -72,6 +72,14 @@ async def test_a_series_gets_the_users_zone(typed, actions, set_zone, setting, n
     assert f"Weekly 1 ({name})" in (await typed("onevm", "show", 0))[1]
 
 
+async def test_a_series_from_a_skipped_hour_keeps_the_typed_time(typed, actions, set_zone):
+    set_zone("Europe/Madrid")
+    await typed("onevm", "resume", 0, "--schedule", "2026-03-29 02:30", "--hourly", 168)
+    ((first,),) = await actions("TIME")
+    shown = time.strftime("%m %w %H:%M", time.localtime(int(first)))
+    assert shown.endswith("0 02:30") or shown == "03 0 03:30"  # The next run may be skipped too.
+
+
 async def test_a_snapshots_arguments_are_kept(typed, actions):
     await typed("onevm", "disk-snapshot-create", 0, 1, "nightly", "--schedule", "+60")
     assert await actions("ACTION", "ARGS") == [("disk-snapshot-create", "1,nightly")]

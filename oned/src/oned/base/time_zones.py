@@ -5,6 +5,7 @@ A *local time* is a reading of a wall clock, counted in seconds like Unix time.
 
 from datetime import UTC, datetime
 from functools import cache
+from itertools import count
 lazy from importlib.resources import files
 lazy from zoneinfo import ZoneInfo
 
@@ -42,4 +43,5 @@ def next_local(name: str, time_of_day: str, earliest: int) -> int:
     """Return the first local time from the Unix time ``earliest`` on that reads ``HH:MM[:SS]``."""
     seconds = sum(int(part) * 60 ** (2 - at) for at, part in enumerate(time_of_day.split(":")))
     local = to_local(name, earliest) // DAY * DAY + seconds
-    return local if to_instant(name, local) >= earliest else local + DAY
+    # A skipped time late on the day before may fall on this day.
+    return next(it for it in count(local - DAY, DAY) if to_instant(name, it) >= earliest)

@@ -85,3 +85,19 @@ def test_no_zone_is_stored_while_the_upgrade_can_be_rolled_back(known):
     assert reading.accept(call, blank, vector("2030-09-23 08:00", REPEAT="0", DAYS="1")).days == "1"
     with pytest.raises(Failure, match="days are not those of UTC"):
         reading.accept(call, blank, vector("2030-09-23 08:00", "Asia/Tokyo", REPEAT="0", DAYS="1"))
+
+
+@pytest.mark.parametrize(
+    ("repeat", "days", "first"),
+    [("0", "1", "Mon 23"), ("0", "1,5", "Fri 20"), ("1", "25", "Wed 25"), ("3", "24", "Fri 20")],
+)
+def test_a_relative_time_waits_for_a_listed_day(repeat, days, first):
+    now = at("2030-09-20 10:00")
+    items = vector("2030-01-01", TIME="+600", REPEAT=repeat, DAYS=days)
+    assert runs(reading.read(ScheduledAction(0, 0), items, now, now), 1) == [f"{first} 10:10+0200"]
+
+
+def test_a_skipped_time_before_midnight_runs_after_it():
+    items = {"REPEAT": "3", "DAYS": "48", "TIME_OF_DAY": "23:30"}
+    action = series("2030-03-30 23:30", "America/Nuuk", **items)
+    assert runs(action, 2) == ["Sun 31 00:30-0100", "Mon 01 23:30-0100"]

@@ -4,7 +4,7 @@ import re
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from datetime import date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from functools import partial
 
 from oned.cli.declare.parameters import Composed, Given, Option, Scalar, template_text
@@ -29,14 +29,25 @@ def _time_of_day(word: str) -> str:
     return f"{match[1]:0>2}{match[2]}" if match else ""
 
 
+def _skipped_time(moment: datetime) -> str:
+    """Return the HH:MM:SS of a local time that the clocks skip, and "" for any other time."""
+    is_skipped = not moment.tzinfo and datetime.fromtimestamp(moment.timestamp()) != moment  # noqa: DTZ006
+    return f"{moment:%H:%M:%S}" if is_skipped else ""
+
+
 def _date(word: str) -> str:
-    """Convert a date or a time to seconds since 1970, or raise ``ValueError``.
+    """Convert a date or a time to seconds since 1970, or raise ``ValueError``."""
+    return str(int(_moment(word).timestamp()))
+
+
+def _moment(word: str) -> datetime:
+    """Parse a date, a time or seconds since 1970, or raise ``ValueError``.
 
     The time is local unless it names a time zone. Without a date, it is the next one.
     """
     text = word.strip().replace("/", "-")
     if re.fullmatch("[0-9]{9,10}", text):
-        return text
+        return datetime.fromtimestamp(int(text), UTC)
     text = re.sub(r"(^| )(?=[0-9]:)", r"\g<1>0", text)
     now = time.time()
     today = date.fromtimestamp(now)  # noqa: DTZ012
@@ -48,10 +59,11 @@ def _date(word: str) -> str:
     times = []
     for reading in readings:
         with suppress(ValueError, OverflowError):
-            times.append(int(datetime.fromisoformat(reading).timestamp()))
+            moment = datetime.fromisoformat(reading)
+            times.append((int(moment.timestamp()), moment))
     if not times:
         raise ValueError('expected a time such as "2030-09-23 14:15", "09/23 14:15" or 14:15')
-    return str(next((each for each in times if each > now), times[-1]))
+    return next((moment for seconds, moment in times if seconds > now), times[-1][1])
 
 
 def _start(word: str) -> tuple[str, str]:
@@ -63,7 +75,8 @@ def _start(word: str) -> tuple[str, str]:
         return "+0", ""
     if re.fullmatch(r"\+[0-9]{1,10}", word):
         return word, ""
-    return _date(word), _time_of_day(word)
+    moment = _moment(word)
+    return str(int(moment.timestamp())), _time_of_day(word) or _skipped_time(moment)
 
 
 def _end(word: str) -> tuple[str, str]:

@@ -114,6 +114,7 @@ def _localized(
 ) -> ScheduledAction:
     """Return ``new`` with the TIME_ZONE and TIME_OF_DAY in ``items`` applied.
 
+    A time of day or a relative TIME names no day, so a series then begins on one of its DAYS.
     Without TIME_OF_DAY, a TIME that belongs to the series ``old`` keeps that series' hours. Raises
     ``Failure`` if the zone is unknown.
     """
@@ -126,16 +127,20 @@ def _localized(
     if "TIME_OF_DAY" in items:
         local = time_zones.next_local(zone, items["TIME_OF_DAY"], new.time)
         new = new._replace(time=time_zones.to_instant(zone, local)).in_zone(zone, local)
-        if new.period == Repeat.NONE:
-            return new
-        return new._replace(time=recurrence.following(new, new.time - 1))
-    keeps_hours = (
-        zone == old.time_zone != time_zones.DEFAULT
-        and new.period != Repeat.NONE
-        and recurrence.step(new) == recurrence.step(old)
-        and new.time in (old.time, recurrence.following(old, new.time - 1))
-    )
-    return new.in_zone(zone, old.local_time if keeps_hours else None)
+    else:
+        keeps_hours = (
+            zone == old.time_zone != time_zones.DEFAULT
+            and new.period != Repeat.NONE
+            and recurrence.step(new) == recurrence.step(old)
+            and new.time in (old.time, recurrence.following(old, new.time - 1))
+        )
+        new = new.in_zone(zone, old.local_time if keeps_hours else None)
+    is_relative = items.get("TIME", "").startswith("+")
+    if new.period == Repeat.NONE or not (is_relative or "TIME_OF_DAY" in items):
+        return new
+    if "TIME_OF_DAY" not in items and recurrence.is_on_listed_day(new):
+        return new  # Also in the second pass of an hour that the clocks repeat.
+    return new._replace(time=recurrence.following(new, new.time - 1))
 
 
 def _check_series(action: ScheduledAction) -> None:

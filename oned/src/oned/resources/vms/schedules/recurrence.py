@@ -27,6 +27,12 @@ def latest(action: ScheduledAction, now: int) -> int:
     return next((time for time in later if time <= now), action.time)
 
 
+def is_on_listed_day(action: ScheduledAction) -> bool:
+    """Return True if a series' next run is on one of its DAYS, or if it counts hours instead."""
+    local = time_zones.to_local(action.time_zone, action.time)
+    return action.period == Repeat.HOURLY or _is_listed(action, local)
+
+
 def step(action: ScheduledAction) -> int:
     """Return the seconds of local time between possible runs: a day, or the hourly interval."""
     return int(action.listed_days) * _HOUR if action.period == Repeat.HOURLY else DAY
