@@ -103,6 +103,40 @@ def test_a_network_names_only_groups_that_its_editor_may_use(zone):
     zone.update(f'SECURITY_GROUPS="{STRICT},{WEB}"', caller=ALICE)
 
 
+@pytest.mark.parametrize("item", ["TARGET=DROP", "TARGET=192.0.2.1", "RANGE_TYPE=EXCEPT"])
+def test_a_rule_takes_only_sunstones_values_for_its_selectors(zone, item):
+    rule = "RULE=[RULE_TYPE=INBOUND, PROTOCOL=TCP, RANGE=22, {}]"
+    with pytest.raises(Failure, match=item.partition("=")[0]):
+        zone.admin("secgroup.allocate", parse(f"NAME=a {rule.format(item)}"))
+    selectors = 'TARGET="Any Network", RANGE_TYPE="Port Range"'
+    oid = zone.admin("secgroup.allocate", parse(f"NAME=a {rule.format(selectors)}"))
+    assert zone.shown("TEMPLATE/RULE/RANGE", "secgroup", oid) == ["22"]
+
+
+def test_a_range_keeps_its_groups_until_an_update_names_them(zone):
+    zone.admin("vn.update_ar", 1, parse(f"AR=[AR_ID=0, SECURITY_GROUPS={STRICT}]"))
+    zone.run(NIC)
+    for items, expected in (("SIZE=60", "101"), ('SECURITY_GROUPS=""', "0")):
+        zone.admin("vn.update_ar", 1, parse(f"AR=[AR_ID=0, {items}]"))
+        zone.settle()
+        assert zone.groups() == expected
+
+
+@pytest.mark.parametrize(
+    "text", ["SECURITY_GROUPS={}", "AR=[TYPE=IP4, IP=192.0.2.1, SIZE=1, SECURITY_GROUPS={}]"]
+)
+def test_a_network_template_names_only_groups_that_its_editor_may_use(zone, text):
+    oid = zone.admin("vntemplate.allocate", parse(f"NAME=t VN_MAD=fw {text.format(STRICT)}"))
+    zone.admin("vntemplate.chown", oid, ALICE.uid, -1)
+    zone(ALICE, "one.vntemplate.update", oid, parse("DNS=192.0.2.53"), 1)
+    network = zone(ALICE, "one.vntemplate.instantiate", oid, "own", parse(""))
+    assert str(STRICT) in zone.shown(".//SECURITY_GROUPS", "vn", network)
+    for group, error in ((OTHER, "Not authorized"), (999, "999")):
+        with pytest.raises(Failure, match=error):
+            zone(ALICE, "one.vntemplate.update", oid, parse(text.format(group)), 1)
+    zone(ALICE, "one.vntemplate.update", oid, parse(text.format(WEB)), 1)
+
+
 def test_a_change_reaches_the_nics_that_inherit_without_an_operation(zone):
     for nic in (NIC, OWN, "NIC=[NETWORK_ID=1, INHERITED_SECURITY_GROUPS=0]"):
         zone.run(nic)

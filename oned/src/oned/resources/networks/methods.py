@@ -76,9 +76,12 @@ def _apply_update(draft: Draft, network: Network) -> None:
 
 
 def _delete_blocker(call: Call, network: Network) -> str | None:
-    """Return why a network cannot be deleted (it has addresses on hold), or None."""
-    is_held = lease_holders.has_holds(call, network)
-    return f"{lease_holders.IN_USE} First release its held addresses" if is_held else None
+    """Return all that prevents the deletion of a network with addresses on hold, or else None."""
+    if not lease_holders.has_holds(call, network):
+        return None
+    if others := dependents.obstacle(call, network):
+        return f"{others} Also release its held addresses"
+    return f"{lease_holders.IN_USE} First release its held addresses"
 
 
 def _cascade(draft: Draft, network: Network) -> None:
@@ -201,6 +204,7 @@ def set_up(
     links.apply(draft, network, preset)
     tenancy.check(call, network, preset)
     tenancy.close(call, network)
+    tenancy.close_for_group(draft, network)
     overlaps.check(call, network)
     sealing.seal(draft, Network.KIND, new, old=Template())
     RESOURCE.quota(call, network.uid, network.oid)(network)
