@@ -118,6 +118,7 @@ bench.compare    = $(RUN) benchmarks.compare $(or $(AGAINST),HEAD)
 bench.overhead   = $(RUN) benchmarks.overhead
 bench.images     = $(RUN) benchmarks.images
 bench.outages    = $(RUN) lab.apt ip && $(RUN) benchmarks.outages
+bench.clients    = $(RUN) lab.apt ip && $(RUN) benchmarks.clients
 bench.stability  = $(RUN) lab.apt ip && $(RUN) benchmarks.stability
 bench.scale      = $(RUN) benchmarks.large_zone
 bench.fleet      = $(RUN) benchmarks.fleet
@@ -133,7 +134,7 @@ bench.metrics    = $(RUN) benchmarks.cloud_metrics
 bench.logins     = $(RUN) benchmarks.logins
 bench.connections = $(RUN) benchmarks.connections
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, stability, scale, fleet, recovery, cloud, migration, encryption, firewall, import, federation, console, metrics, logins, connections or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, clients, stability, scale, fleet, recovery, cloud, migration, encryption, firewall, import, federation, console, metrics, logins, connections or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)

@@ -62,6 +62,10 @@ class Etcd(Children):
             self._launch(name)
         self.leader()
 
+    def port(self, server: str) -> int:
+        """A member's port for clients."""
+        return self._ports[server]
+
     def _peer_host(self, _server: str, /) -> str:
         return LOOPBACK
 

@@ -195,6 +195,12 @@ def test_readme_quotes_the_measured_failover(fault):
     assert f"{median} s" in " ".join((ROOT / "README.md").read_text().split())
 
 
+def test_readme_quotes_what_clients_see():
+    results = (ROOT / "benchmarks/results/clients.md").read_text()
+    table = next(part for part in results.split("\n\n") if part.startswith("|"))
+    assert table in (ROOT / "README.md").read_text()
+
+
 def sources(*folders: str) -> list[Path]:
     """Return the code and configuration files below these folders."""
     found = (path for folder in folders for path in (ROOT / folder).rglob("*"))

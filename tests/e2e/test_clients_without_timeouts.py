@@ -15,12 +15,10 @@ from typing import Any, Self
 
 import pytest
 
-from tests.e2e import floating, kube, onezones, policing, timeouts
-from tools.envs import clusters
+from tests.e2e import cleaners, floating, kube, onezones, policing, timeouts
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
-CLEANERS = ("kube-system", "app.kubernetes.io/name=onezone-operator-cleaner")
 CALLS = 60
 EVERY_SECONDS = 0.1
 """Calls begin at the fault and go on until another server leads: some meet a dead address."""
@@ -72,18 +70,8 @@ for thread in threads: thread.join(max(0, deadline - time.monotonic()))
 @pytest.fixture(scope="module")
 def cleaner(metallb: None) -> Iterator[None]:
     """The connection cleaner on every node, as docs/how-to/install.md has it installed."""
-    upgrade = ("helm", "upgrade", clusters.RELEASE, clusters.CHART, "-n", clusters.NAMESPACE)
-    upgrade += ("--reuse-values", "--skip-crds", "--wait", "--set")
-    kube.run(*upgrade, "connectionCleaner.enabled=true", seconds=timeouts.OPERATOR_READY)
-    yield
-    kube.run(*upgrade, "connectionCleaner.enabled=false", seconds=timeouts.OPERATOR_READY)
-    # kubectl refuses to drain a node that has a pod of a deleted DaemonSet.
-    namespace, selector = CLEANERS
-    kube.wait_until(
-        "the cleaners are gone",
-        lambda: not kube.kubectl_json("-n", namespace, "get", "pods", "-l", selector)["items"],
-        timeouts.OPERATOR_READY,
-    )
+    with cleaners.running():
+        yield
 
 
 class Clients:
@@ -146,12 +134,11 @@ def kill_node(zone: onezones.Zone, leader: str) -> None:
 
 def wait_until_watched(address: str, node: str) -> None:
     """A node's cleaner has seen that a server answers: its silence means something from now on."""
-    namespace, selector = CLEANERS
-    pods = kube.kubectl_json("-n", namespace, "get", "pods", "-l", selector)["items"]
+    pods = cleaners.pods()
     (cleaner,) = [pod["metadata"]["name"] for pod in pods if pod["spec"]["nodeName"] == node]
 
     def is_watched() -> bool:
-        log = kube.kubectl("-n", namespace, "logs", cleaner)
+        log = kube.kubectl("-n", cleaners.NAMESPACE, "logs", cleaner)
         return any("server watched" in line and address in line for line in log.splitlines())
 
     kube.wait_until(f"the cleaner of {node} knows the leader", is_watched, timeouts.STEP)

@@ -25,9 +25,9 @@ KUBERNETES = (
             "tests/e2e",
             """api_server_stopped clients_without_timeouts drain failover_time floating_address
             impaired_leader leader_node_cut_off leader_node_killed lost_volume deleted_objects
-            operator_away operator_interrupted operator_node_cut_off soak""",
+            operator_away operator_interrupted operator_node_cut_off soak commands_survive""",
         ),
-        inputs=(*CLUSTER, "consensus", "server"),
+        inputs=(*CLUSTER, "cli", "consensus", "server"),
     ),
     on_kind(
         "kind-data",
