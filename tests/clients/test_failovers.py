@@ -9,7 +9,7 @@ import pytest
 
 from lab.ansible import program
 from tests.clients import terraform
-from tests.clients.test_ansible import Ansible
+from tests.clients.plays import Ansible
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 

@@ -8,7 +8,7 @@ import pytest
 from onezone_operator.errors import ZoneBusy, ZoneError, ZoneRefused, ZoneUnreachable
 from onezone_operator.zone import failover
 from onezone_operator.zone.codec import parse_report
-from tests.operator.test_zone_client import STATUS
+from tests.operator.server_status import STATUS
 
 LEADER = parse_report(STATUS | {"keeps_receipts": True})
 SUCCESSOR = replace(LEADER, name="zone-1", term=4)

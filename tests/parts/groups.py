@@ -70,6 +70,7 @@ INPUT_GROUPS = {
         "tests/oned/agent/storage/test_backends.py",
         "tests/oned/agent/test_rule_sets.py",
         "tests/oned/api/test_api_outcomes.py",
+        "tests/oned/api/test_idempotency_keys.py",
         "tests/oned/api/test_tunnels.py",
         "tests/oned/controller/test_group_locks.py",
         "tests/oned/federation/test_replication.py",

@@ -57,6 +57,18 @@ class Supervisor:
         await asyncio.gather(*self._unfinished, return_exceptions=True)
 
 
+async def first[T](*steps: Awaitable[T]) -> T:
+    """Return the result of the step that ends first, and cancel the others."""
+    tasks = [asyncio.ensure_future(step) for step in steps]
+    try:
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        return next(task for task in tasks if task.done()).result()
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+
 async def _restart_until_done(name: str, work: Callable[[], Awaitable[None]]) -> None:
     """Call ``work`` until it returns. After each exception, log it and pause."""
     for failures in itertools.count(1):

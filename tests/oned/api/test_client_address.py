@@ -61,6 +61,7 @@ async def start(config, tmp_path):
         if leader:
             database.members = Configuration((member(0), member(1, endpoint=url(leader))))
             database.follow(ServerId(1))
+            database.state = database.state._replace(term=servers[0][1].term)
         api = ApiServer(database, replace(config, trusted_proxies=PROXIES), keys=[path])
         services, api.seen = api.internals.services, []
         check = services.caller

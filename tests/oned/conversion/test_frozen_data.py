@@ -14,6 +14,7 @@ from oned.controller.converter import convert_batch
 from oned.conversion import gate, lists
 from oned.conversion.migrations import MIGRATIONS
 from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables import levels
 from oned.model.tables.entry import Change, Statement
 from oned.resources.networks import Network
 from oned.resources.networks.lease_rows import LEASES
@@ -102,7 +103,8 @@ async def test_a_leader_that_dies_in_each_batch_changes_nothing(tmp_path, monkey
                 changes.services.vault.use(key)
                 batch = changes.decide(convert_batch)
                 await (kill_during(zone, leader, batch) if dies else batch)
-            await until(lambda: not any(gate.is_closed(it.reader) for it in zone.nodes.values()))
+            nodes = zone.nodes.values()
+            await until(lambda: all(levels.of(it.reader) == levels.LATEST for it in nodes))
             # These have the zone's own keys, servers and times.
             own = ("system_attributes", "zone_pool", "audit_records")
             return [content(node.reader, without=own) for node in zone.nodes.values()]

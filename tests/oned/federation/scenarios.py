@@ -2,10 +2,13 @@
 
 import inspect
 
+from msgspec.structs import replace
+
 from oned.api.logins.tickets import Holder
 from oned.model.accounts import users
-from oned.model.tables import levels
-from oned.model.tables.entry import Change
+from oned.model.federation import membership
+from oned.model.tables import attributes, levels
+from oned.model.tables.entry import Change, Statement
 from tests.oned.federation.world import Refused, simulated
 
 ALICE = "alice:a-secret"
@@ -53,3 +56,11 @@ def log_in(zone, session=ALICE):
     user = users.by_name(zone.database, name)
     token = next((it for it in user.tokens if it.token == secret), None)
     return str(zone.services.tickets.issue(Holder(user, token), 3600))
+
+
+def store_level(zone, level):
+    """Rewrite a zone's epoch and member rows as those of a federation of this level."""
+    own = membership.read(zone.database)
+    row = replace(own, epoch=replace(own.epoch, level=level)).row()
+    lower = Statement("UPDATE federation_members SET level = ?", (level,))
+    zone.fail_over(lambda: zone.database.apply(Change((*attributes.put(*row), lower))))

@@ -3,16 +3,13 @@
 import asyncio
 
 import pytest
-from msgspec.structs import replace
 
 from oned.model.calls.failures import Failure
 from oned.model.federation import membership
-from oned.model.tables import attributes
-from oned.model.tables.entry import Change, Statement
 from oned.model.tables.levels import LATEST
 from oned.resources.federation import promotion, roles, upkeep
 from tests.oned.federation.rejoining import join, token_for
-from tests.oned.federation.scenarios import add_user, scenario, set_level
+from tests.oned.federation.scenarios import add_user, scenario, set_level, store_level
 from tests.oned.federation.world import Refused
 
 NEXT = LATEST + 1
@@ -39,14 +36,6 @@ def outdated(monkeypatch):
     monkeypatch.setattr(membership, "supported", own_level)
     monkeypatch.setattr(upkeep, "keep_up", keep_up_once_upgraded)
     return known
-
-
-def store_level(zone, level):
-    """Rewrite a zone's epoch and member rows as those of a federation of this level."""
-    own = membership.read(zone.database)
-    row = replace(own, epoch=replace(own.epoch, level=level)).row()
-    lower = Statement("UPDATE federation_members SET level = ?", (level,))
-    zone.fail_over(lambda: zone.database.apply(Change((*attributes.put(*row), lower))))
 
 
 @pytest.mark.parametrize("level", [1, 2])

@@ -9,8 +9,7 @@ from oned.federation import forwarding
 from oned.model.federation import membership
 from oned.model.federation.messages import Forward
 from oned.resources.federation import promotion
-from tests.oned.federation.scenarios import ALICE, add_user, scenario
-from tests.oned.federation.test_levels import store_level
+from tests.oned.federation.scenarios import ALICE, add_user, scenario, store_level
 from tests.oned.federation.world import Refused
 
 STEPS = range(4)

@@ -1,7 +1,7 @@
 """Carries a command's calls through a change of the zone's leader.
 
 A write gets a random idempotency key, and a call that fails or falls silent is repeated, at another
-server if one is known. A *probe* (see ``oned.server.leader_probe``) asks a server who leads, which
+server if one is known. A probe (see ``oned.server.leader_probe``) asks a server who leads, which
 servers there are, and whether writes leave receipts. It precedes the first write, because a later
 answer would not prove that the first attempt has left one: the zone's level may have risen since.
 Without that proof, a write has no key, and is repeated only if it has certainly not run.

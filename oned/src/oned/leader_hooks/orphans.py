@@ -1,6 +1,6 @@
 """Remembers the connections that clients have to the peers, and plans when to tickle them.
 
-Such a connection is an *orphan* once this machine has its address. Nothing here does I/O.
+One is an *orphaned connection* once this machine has its address. Nothing here does I/O.
 """
 
 from collections import OrderedDict

@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from typing import Any
 
+from onezone_operator.background import first
 from onezone_operator.errors import ZoneBusy, ZoneError, ZoneRefused
 from onezone_operator.models.observed import ServerReport
 
@@ -87,7 +88,7 @@ class Failover:
             await self._find_leader(read, self._others(leader), leader.term + 1)
             raise ZoneError(f"{leader.name} was replaced as the leader before it answered")
 
-        return await (_first(attempt, replaced()) if self._others(leader) else attempt)
+        return await (first(attempt, replaced()) if self._others(leader) else attempt)
 
     async def _await_election(self, leader: ServerReport, read: Read) -> None:
         """Wait until there is a new leader, ``leader`` says that it still leads, or time is up."""
@@ -114,21 +115,9 @@ class Failover:
                     return report
                 await asyncio.sleep(_POLL_SECONDS)
 
-        found = await _first(*map(poll, names))
+        found = await first(*map(poll, names))
         if found.term > self._leader.term:
             self._leader = found
 
     def _others(self, leader: ServerReport) -> list[str]:
         return [name for name in self._servers if name != leader.name]
-
-
-async def _first[T](*steps: Awaitable[T]) -> T:
-    """Return the result of the step that ends first, and cancel the others."""
-    tasks = [asyncio.ensure_future(step) for step in steps]
-    try:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        return next(task for task in tasks if task.done()).result()
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)

@@ -1,0 +1,42 @@
+"""What a leader answers at ``/status``."""
+
+STATUS = {
+    "version": "0.1.0",
+    "zone_uuid": "u",
+    "server_id": 0,
+    "name": "zone-0",
+    "disk": "d",
+    "state": "leader",
+    "term": 3,
+    "voted_for": 0,
+    "leader_id": 0,
+    "commit": 10,
+    "applied": 10,
+    "log_index": 10,
+    "log_term": 3,
+    "serving": True,
+    "initialised": True,
+    "configuration_committed": True,
+    "members": [
+        {
+            "id": 0,
+            "name": "zone-0",
+            "endpoint": "http://zone-0/RPC2",
+            "peer_endpoint": "zone-0:2635",
+            "voter": True,
+            "match": 10,
+            "lag": 0,
+            "last_contact_seconds": 0.04,
+        },
+        {
+            "id": 1,
+            "name": "zone-1",
+            "endpoint": "http://zone-1/RPC2",
+            "voter": False,
+            "match": None,
+            "lag": None,
+            "last_contact_seconds": None,
+            "refused": "diverged",
+        },
+    ],
+}
