@@ -99,6 +99,8 @@ async def test_a_receipt_holds_no_secret(server, database, alice):
     is_done, token = await send(server, *login, key="my-key", session=ALICE)
     assert is_done
     assert await send(server, *login, key="my-key", session=ALICE) == (True, token)
+    weaker = await send(server, *login, key="my-key", session=f"alice:{token}")
+    assert receipts.OTHER_SESSION in weaker[1]
     stored = str(receipts.RECEIPTS.find(database))
     assert (token in stored, "my-key" in stored) == (False, False)
 

@@ -170,3 +170,10 @@ def test_after_a_lost_answer_only_the_true_one_says_that_nothing_was_changed(sta
 def test_a_refused_login_is_not_repeated(start):
     server = start(("transient", 0x100), "done")
     assert kind_of_failure(server.client()) == "transient"
+
+
+def test_a_write_that_may_have_run_is_not_repeated_in_a_restored_zone(start):
+    server = start("reset", "done")
+    server.changes = {"history": "restored"}
+    assert kind_of_failure(server.client(seconds=0.5)) == "unknown"
+    assert len(server.keys) == 1

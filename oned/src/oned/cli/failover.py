@@ -170,9 +170,12 @@ class _Failover:
                 if lost and not is_repeatable:
                     raise
                 patience = self._patience(server, error, is_first=is_first, is_lost=bool(lost))
-                if patience:
-                    self._find_server(client)
-                if time.monotonic() >= min(started + patience, deadline):
+                end = min(started + patience, deadline)
+                # A zone that was restored meanwhile lacks the receipt of a write that has run.
+                while patience and not self._find_server(client) and lost:
+                    if time.monotonic() >= end:
+                        break
+                if time.monotonic() >= end:
                     raise error if lost is None or _is_true_answer(error) else lost from None
             is_first = False
 
@@ -241,18 +244,22 @@ class _Failover:
                 self._learn(source, outcome)
                 raise NoAnswerError(f"{server.endpoint} did not answer")
 
-    def _find_server(self, client: Client) -> None:
-        """Pause, and turn to the first known server that has a leader, if one says so soon."""
+    def _find_server(self, client: Client) -> bool:
+        """Pause, and turn to the first server of the known history that says that it has a leader.
+
+        Returns False if none says so soon.
+        """
         time.sleep(_PAUSE_SECONDS)
         if not self._knows_zone:
-            return
+            return False
         outcomes: _Outcomes = SimpleQueue()
         with suppress(Empty):
             for _ in range(self._probe_all(client, outcomes)):
                 source, outcome = outcomes.get(timeout=SILENCE_SECONDS / 2)
                 if self._serves(outcome):
                     self._learn(source, outcome)
-                    return
+                    return True
+        return False
 
     def _probe_all(self, client: Client, outcomes: _Outcomes) -> int:
         """Start a probe of each known server, and return their number. HTTPS is never given up."""

@@ -48,6 +48,7 @@ PROTECTED_SECONDS = 120
 
 TOO_OLD = "This request is too old to tell whether it was carried out. Check, and send a new one"
 REUSED = f"Nothing was changed: this {HEADER} was used for a call with other arguments"
+OTHER_SESSION = "This call was carried out, but only the login that sent it gets its answer again"
 
 _DATED = re.compile(KEY)
 _HASHED = "k"
@@ -175,7 +176,11 @@ class Once:
             raise AlreadyDone(receipt.number)
         for secret in _secrets(call):
             if receipt.digest.startswith(self._digest(secret)):
-                raise self._opened(receipt, secret)
+                done = self._opened(receipt, secret)
+                # A text may be a token, which a weaker session of the user must not get.
+                if isinstance(done.answer, str) and receipt.digest != self._digests(secret):
+                    raise Failure(Code.ACTION, OTHER_SESSION, kind=FailureKind.UNKNOWN)
+                raise done
         if call.reader.cipher is None:
             raise transient("Cannot process request, the leader lacks the zone's one_key")
         raise Failure(Code.ACTION, REUSED, attribute=ATTRIBUTE)
