@@ -77,7 +77,8 @@ def test_terraform(zone, follower, tmp_path):
 def test_ansible(zone, follower, tmp_path):
     zone.client(follower).template.allocate("NAME=small CPU=0.1 VCPU=1 MEMORY=32")
     vm = {"template_name": "small", "attributes": {"name": "play-{{ item }}"}}
-    task = {"community.general.one_vm": vm, "loop": list(range(VMS))}
+    # The pause leaves time to restart the servers.
+    task = {"community.general.one_vm": vm, "loop": [*range(VMS)], "loop_control": {"pause": 2}}
     play = [{"hosts": "localhost", "gather_facts": False, "tasks": [task]}]
     (tmp_path / "play.json").write_text(json.dumps(play))
     environment = Ansible(tmp_path, follower["endpoint"], zone.session).environment
