@@ -172,7 +172,7 @@ class Once:
         receipt = _find(call.reader, call.author.uid, self.slot, call.now, call.has(RECEIPTS.level))
         if receipt is None:
             return
-        if not receipt.digest or call.author.via == "console":  # It builds its call anew.
+        if not receipt.digest or call.author.via == "console":  # It rebuilds its call.
             raise AlreadyDone(receipt.number)
         for secret in _secrets(call):
             if receipt.digest.startswith(self._digest(secret)):
