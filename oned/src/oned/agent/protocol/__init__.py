@@ -18,6 +18,7 @@ from typing import Any, Literal, TypedDict, Union
 from oned.agent.protocol.checks import Check
 from oned.agent.protocol.firmware import TpmKeys
 from oned.agent.protocol.footprints import Footprints
+from oned.agent.protocol.gateways import KeepGateways, Status
 from oned.agent.protocol.group_locks import Inquiry
 from oned.agent.protocol.inventory import Inventory
 from oned.agent.protocol.journals import ForgetJournals
@@ -413,6 +414,7 @@ Query = Union[
     SurveyBackups,
     ForgetJournals,
     Enforce,
+    KeepGateways,
     Inquiry,
     Footprints,
     Check,
@@ -420,7 +422,8 @@ Query = Union[
 ]
 """Safe to repeat, and in no journal.
 
-Only ``Enforce``, ``Inquiry``, ``WriteRecords``, ``RosterQuery`` and ``ForgetJournals`` write.
+Only ``Enforce``, ``KeepGateways``, ``Inquiry``, ``WriteRecords``, ``RosterQuery`` and
+``ForgetJournals`` write.
 """
 
 
@@ -469,6 +472,7 @@ class _ReportOptions(TypedDict, total=False):
     inventory: Inventory
     addresses: list[str]
     ruleset: int
+    gateways: dict[str, Status]
 
 
 class Report(_ReportOptions):
@@ -485,6 +489,7 @@ class Report(_ReportOptions):
         boot_id: changes with each boot of the host.
         addresses: its IP addresses of global scope.
         ruleset: the serial of the firewall's rule set, if the agent keeps one loaded.
+        gateways: those that it has, by ID. A change of a role causes a report.
         usage: in the periodic reports, not in those about a change.
         problems: why it cannot run VMs, each with the command that fixes it.
         warnings: the same for what only some VMs need.
