@@ -14,6 +14,7 @@ from oned.controller.scheduler import PAUSE_FACTOR, RETRY_SECONDS
 from oned.model.calls.failures import Failure
 from oned.resources.hosts.maintenance import MAINTENANCES, Maintenance
 from oned.resources.vms.scheduler import emptying, rescheduling
+from oned.resources.vms.scheduler.departures import Departures
 from oned.resources.vms.scheduler.offers import Offers
 from oned.transactions.changes import Changes
 from oned.transactions.slicing import finish
@@ -58,11 +59,14 @@ class Maintainer:
     async def _advance(self, row: Maintenance) -> None:
         """Begin as many moves as the host's limit allows, and end the round if it is complete."""
         changes = self._changes
-        for oid in changes.read(emptying.subjects, row):
+        if row.host_id in changes.read(rescheduling.busy_hosts):
+            return
+        departures = Departures(self._offers, row.host_id)
+        for oid in await finish(changes.read(emptying.queue, row)):
             if row.host_id in changes.read(rescheduling.busy_hosts):
                 return
             try:
-                await self._attempt(row, oid)
+                await self._attempt(row, oid, departures)
             except NotLeader:
                 raise
             except Exception as error:  # noqa: BLE001 (one VM must not stop the others)
@@ -70,18 +74,14 @@ class Maintainer:
             await asyncio.sleep(0)
         await changes.decide(emptying.settle, row, await finish(changes.read(emptying.report, row)))
 
-    async def _attempt(self, row: Maintenance, oid: int) -> None:
+    async def _attempt(self, row: Maintenance, oid: int, departures: Departures) -> None:
         """Begin a VM's move if it is due, and keep the reason why it stays up to date."""
         changes = self._changes
         refusal = ""
-        if changes.read(emptying.is_due, row, oid):
-            try:
-                screening = changes.read(rescheduling.screen, oid, self._offers)
-                for _ in screening.slices:
-                    await asyncio.sleep(0)
-                host = changes.read(emptying.plan, row, oid, self._offers, screening)
-                if host is not None:
-                    await changes.decide(emptying.carry_out, row, oid, host)
-            except Failure as failure:
-                refusal = failure.text
+        try:
+            host = await finish(changes.read(emptying.plan, row, oid, departures))
+            if host is not None:
+                await changes.decide(emptying.carry_out, row, oid, host)
+        except Failure as failure:
+            refusal = failure.text
         await changes.decide(emptying.explain, row, oid, refusal)

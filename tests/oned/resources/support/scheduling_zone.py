@@ -9,6 +9,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import emptying, planning, plans, rescheduling, scheduling
+from oned.resources.vms.scheduler.departures import Departures
 from oned.resources.vms.scheduler.offers import Offers
 from tests.oned.resources.support import fencing_zone
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
@@ -70,21 +71,21 @@ class Zone(fencing_zone.Zone):
         decide = self.known.decide
         for _ in range(6 if finishes else 1):
             for row in decide(emptying.in_progress):
-                for vm in decide(emptying.subjects, row):
-                    decide(emptying.explain, row, vm, self._try_move(row, vm))
+                departures = Departures(self.offers(), row.host_id)
+                for vm in at_once(decide(emptying.queue, row)):
+                    if row.host_id not in decide(rescheduling.busy_hosts):
+                        decide(emptying.explain, row, vm, self._try_move(row, vm, departures))
                 decide(emptying.settle, row, at_once(decide(emptying.report, row)))
             if finishes:
                 self.run()
         report = etree.fromstring(self.call("host.maintenance", host))
         return {int(vm[0].text): (vm[2].text, vm[3].text) for vm in report.iterfind("VM")}
 
-    def _try_move(self, row, vm):
-        decide, offers = self.known.decide, self.offers()
+    def _try_move(self, row, vm, departures):
+        decide = self.known.decide
         try:
-            if decide(emptying.is_due, row, vm):
-                list((screening := decide(rescheduling.screen, vm, offers)).slices)
-                if (host := decide(emptying.plan, row, vm, offers, screening)) is not None:
-                    decide(emptying.carry_out, row, vm, host)
+            if (host := at_once(decide(emptying.plan, row, vm, departures))) is not None:
+                decide(emptying.carry_out, row, vm, host)
         except Failure as failure:
             return failure.reason
         return ""

@@ -8,8 +8,10 @@ from oned.model import activation
 from oned.model.calls import wording
 from oned.model.calls.failures import Failure
 from oned.resources.hosts.model import Host
-from oned.resources.vms.scheduler.flushing import Simulation
+from oned.resources.vms.scheduler import flushing
+from oned.resources.vms.scheduler.departures import Departures, in_order
 from oned.transactions.fair_scheduling import pause
+from oned.transactions.slicing import finish
 
 EXAMINED_MAX = 1000
 _REJECTIONS_MAX = 10_000
@@ -30,23 +32,22 @@ async def forecast(viewer: Viewer, host_id: int) -> list[str]:
 async def _simulate(viewer: Viewer, host_id: int) -> tuple[dict[int, str], int]:
     """Return the reason, by ID, for each VM that would stay, and the number of VMs examined.
 
-    VMs that can move use up capacity for those after them. Stops early once the VMs that stay,
-    times the other hosts, exceed ``_REJECTIONS_MAX``.
+    The largest VMs get room first. Stops early once the VMs that stay, times the other hosts,
+    exceed ``_REJECTIONS_MAX``.
     """
-    call = viewer.call()
-    vm_ids = sorted(call.load(Host, host_id).vms)[:EXAMINED_MAX]
+    call = flushing.as_if_flushed(viewer.call(), host_id)
+    vm_ids = (await finish(in_order(call, call.load(Host, host_id).vms)))[:EXAMINED_MAX]
     if viewer.services.phase is not activation.Phase.ACTIVE:
         return dict.fromkeys(vm_ids, activation.refusal(call.reader).reason), len(vm_ids)
     offers = await load_offers(viewer, only_permitted=False)
     reasons = {}
-    simulation = Simulation(viewer.call(), host_id, offers)
+    departures = Departures(offers, host_id)
     for examined, oid in enumerate(vm_ids, 1):
         try:
-            for _ in simulation.move(oid):
-                await pause()
+            await finish(flushing.preview(call, oid, departures))
         except Failure as failure:
             reasons[oid] = failure.reason
-            if len(reasons) * len(offers.hosts) > _REJECTIONS_MAX:
+            if len(reasons) * len(offers.hosts.keys() - {host_id}) > _REJECTIONS_MAX:
                 return reasons, examined
         await pause()
     return reasons, len(vm_ids)

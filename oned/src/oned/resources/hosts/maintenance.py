@@ -2,7 +2,7 @@
 
 ``one.host.flush`` begins it, and enabling the host ends it. Each such request begins a new
 *maintenance round*, in which every VM gets one migration. ``oned.resources.vms.scheduler.emptying``
-moves the VMs.
+moves the VMs. The list of the VMs that have left outlasts the maintenance until they are back.
 """
 
 from enum import StrEnum
@@ -13,6 +13,7 @@ from oned.model.calls import tasks
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.tasks import Status, Subject
+from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hosts.model import Host
 
@@ -20,6 +21,8 @@ ATTRIBUTE = "MAINTENANCE_STATE"
 """Shows the stage in the host's template."""
 
 REASON_LENGTH_MAX = 1000
+MERGE_SECONDS = 24 * 3600
+"""A flush this soon after the end of a maintenance adds to its list of VMs to bring back."""
 
 
 class Stage(StrEnum):
@@ -27,6 +30,11 @@ class Stage(StrEnum):
     EMPTIED = "EMPTIED"
     """All VMs have left. One that an administrator puts there now stays."""
     RETURNING = "RETURNING"
+    ENDED = "ENDED"
+    """The host is in no maintenance, but the VMs that have left can still be brought back."""
+
+
+MOVING = (Stage.EMPTYING, Stage.RETURNING)
 
 
 class Maintenance(NamedTuple):
@@ -36,7 +44,7 @@ class Maintenance(NamedTuple):
         round: the ID of the task of the latest request.
         uid, egid: who made that request, and the group to which their token was limited. The VMs
             move with that user's rights.
-        since: when the round began, or its latest migration did.
+        since: when the round began, or its latest migration did, or the maintenance ended.
     """
 
     host_id: int
@@ -71,13 +79,23 @@ MOVERS = Table("maintenance_vms", Mover, key=2, indexes=(("vm",),), shared=False
 
 def load(call: Call, host_id: int) -> Maintenance | None:
     """Return the maintenance of a host, or None if it is in none."""
-    return MAINTENANCES.get(call.reader, host_id)
+    row = MAINTENANCES.get(call.reader, host_id)
+    return row if row and row.stage != Stage.ENDED else None
+
+
+def can_bring_back(call: Call, host_id: int) -> bool:
+    """Return True if the host is in maintenance, or its last one ended without a full return."""
+    return MAINTENANCES.get(call.reader, host_id) is not None
 
 
 def begin(draft: Draft, host: Host, stage: Stage) -> None:
     """Begin a round in the caller's name, and cancel any earlier one. ``draft`` edits ``host``."""
     call = draft.call
     tasks.cancel(draft, Subject.HOST, host.oid)
+    last = MAINTENANCES.get(call.reader, host.oid)
+    is_stale = last and last.stage == Stage.ENDED and call.now - last.since > MERGE_SECONDS
+    if is_stale and stage is not Stage.RETURNING:
+        draft.clear(MOVERS, host.oid)
     task = None if stage is Stage.EMPTIED else tasks.begin(draft, Subject.HOST, host.oid)
     egid = call.caller.egid if call.caller.restricted else NO_EGID
     row = Maintenance(
@@ -92,15 +110,31 @@ def finish(draft: Draft, row: Maintenance, status: Status, summary: str) -> None
     tasks.end(draft, tasks.running(draft, Subject.HOST, row.host_id), status, summary)
     host = draft.edit(Host, row.host_id)
     if row.stage == Stage.RETURNING:
-        end(draft, host)
+        (forget if status is Status.DONE else end)(draft, host)
     else:
         draft.put(MAINTENANCES, row := row._replace(stage=Stage.EMPTIED.value))
         show(host, row)
 
 
 def end(draft: Draft, host: Host) -> None:
-    """End a host's maintenance, if it has one. Migrations that have begun continue."""
-    if load(draft.call, host.oid):
+    """End a host's maintenance, but keep its list of VMs. Migrations that have begun continue."""
+    call = draft.call
+    row = load(call, host.oid)
+    if (
+        row
+        and call.has(Level.SAFE_DEFAULTS)
+        and MOVERS.find(call.reader, host_id=host.oid, limit=1)
+    ):
+        tasks.cancel(draft, Subject.HOST, host.oid)
+        draft.put(MAINTENANCES, row._replace(stage=Stage.ENDED.value, since=call.now))
+        show(host, None)
+    elif row:
+        forget(draft, host)
+
+
+def forget(draft: Draft, host: Host) -> None:
+    """End a host's maintenance, if it has one, and delete its list of VMs."""
+    if can_bring_back(draft.call, host.oid):
         tasks.cancel(draft, Subject.HOST, host.oid)
         draft.delete(MAINTENANCES, host.oid)
         draft.clear(MOVERS, host.oid)
@@ -120,7 +154,9 @@ def mover(call: Call, row: Maintenance, vm: int) -> Mover:
     stored = MOVERS.get(call.reader, row.host_id, vm)
     if stored and stored.round == row.round:
         return stored
-    is_visitor = stored.is_visitor if stored else bool(MOVERS.find(call.reader, vm=vm, limit=1))
+    is_visitor = (not stored or stored.is_visitor) and any(
+        not it.is_visitor and load(call, it.host_id) for it in MOVERS.find(call.reader, vm=vm)
+    )
     return Mover(row.host_id, vm, int(is_visitor), row.round)
 
 

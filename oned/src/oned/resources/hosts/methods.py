@@ -69,7 +69,7 @@ def _delete_blocker(call: Call, host: Host) -> str | None:
 def _cascade(draft: Draft, host: Host) -> None:
     """Remove a deleted host from its cluster, and delete its rows in other tables."""
     draft.edit(Cluster, host.cluster_id).hosts.discard(host.oid)
-    maintenance.end(draft, host)
+    maintenance.forget(draft, host)
     for table in (fences.FENCES, records.LEFTOVERS, records.BOOTS, records.ADDRESSES):
         draft.clear(table, host.oid)
     draft.clear(inventory.INVENTORIES, host.oid)
@@ -184,13 +184,13 @@ def _status(call: Call, oid: int, status: int, bring_back: bool = False) -> int:
 
     Going offline resets the host's CPU and memory capacity to zero. Enabling it ends its
     maintenance, and with ``bring_back`` returns the VMs that have left. Disabling it or taking it
-    offline ends such a return.
+    offline interrupts such a return, and puts it back into maintenance.
     """
     host = call.load_authorized(Host, oid, Right.ADMIN)
     if status != 0 and status not in _STATUS:
         raise internal_error("Wrong status code", attribute="STATUS")
     upkeep = maintenance.load(call, oid)
-    if bring_back and (status != 0 or upkeep is None):
+    if bring_back and (status != 0 or not maintenance.can_bring_back(call, oid)):
         why = "is not being enabled" if status else "is not in maintenance"
         raise action_error(f"Cannot bring VMs back: {host.name} {why}", attribute="BRING_BACK")
     was_measured = host.state == DISABLED and host.share["TOTAL_CPU"] > 0
@@ -202,7 +202,10 @@ def _status(call: Call, oid: int, status: int, bring_back: bool = False) -> int:
         draft.update(host)
         if bring_back:
             maintenance.begin(draft, host, Stage.RETURNING)
-        elif upkeep and (upkeep.stage == Stage.RETURNING) == (status != 0):
+        elif upkeep and upkeep.stage == Stage.RETURNING:
+            if status != 0:
+                maintenance.begin(draft, host, Stage.EMPTIED)
+        elif status == 0:
             maintenance.end(draft, host)
     return oid
 

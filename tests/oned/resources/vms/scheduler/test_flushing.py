@@ -1,15 +1,20 @@
 """The prediction of a flush agrees with what the scheduler then does."""
 
+import random
+
 import pytest
 
 from oned.model.calls.failures import Failure
+from oned.model.calls.slices import at_once
 from oned.resources.hosts.model import Host
+from oned.resources.reactions.fencing.forecast import HostFailure
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler.flushing import Simulation
+from oned.resources.vms.scheduler import flushing
+from oned.resources.vms.scheduler.departures import Departures, in_order
 from oned.template import Vector
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.fencing_zone import LOCAL, SHARED, A, B, C
-from tests.oned.resources.support.scheduling_zone import Zone, role
+from tests.oned.resources.support.scheduling_zone import Zone, parse, role
 
 
 @pytest.fixture
@@ -17,15 +22,21 @@ def zone(known):
     return Zone(known)
 
 
-def predict(zone, caller=ONEADMIN):
-    simulation = Simulation(new_call(zone.known, caller), A, zone.offers())
-    reasons = {}
-    for vm in sorted(Host.load(zone.known, A).vms):
+def preview(zone, caller=ONEADMIN):
+    """Return each VM's next host, or the reason why it stays."""
+    call = flushing.as_if_flushed(new_call(zone.known, caller), A)
+    departures = Departures(zone.offers(), A)
+    outcomes = {}
+    for vm in at_once(in_order(call, Host.load(zone.known, A).vms)):
         try:
-            list(simulation.move(vm))
+            outcomes[vm] = at_once(flushing.preview(call, vm, departures))
         except Failure as failure:
-            reasons[vm] = failure.reason
-    return reasons
+            outcomes[vm] = failure.reason
+    return outcomes
+
+
+def predict(zone, caller=ONEADMIN):
+    return {vm: it for vm, it in preview(zone, caller).items() if isinstance(it, str)}
 
 
 def flush(zone):
@@ -35,6 +46,48 @@ def flush(zone):
     reasons = {vm: text for vm, (standing, text) in zone.maintain().items() if standing != "MOVED"}
     assert predicted == reasons
     return reasons
+
+
+def leave_room(zone, host, megabytes):
+    total = Host.load(zone.known, host).share["TOTAL_MEM"]
+    zone.set("host", host, f"RESERVED_MEM={total - megabytes * 1024}")
+
+
+def deploy(zone, megabytes, text=""):
+    vm = zone.call("vm.allocate", parse(f"CPU=0.1 MEMORY={megabytes} {text}"), True, caller=ALICE)
+    zone.call("vm.deploy", vm, A, False, SHARED, "")
+    zone.run()
+    return vm
+
+
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_the_largest_vm_gets_room_first_even_while_it_is_busy(zone, is_busy):
+    leave_room(zone, B, 90)
+    leave_room(zone, C, 50)
+    vms = [deploy(zone, size) for size in (20, 20, 80)]
+    if is_busy:
+        zone.call("vm.action", "poweroff", vms[-1])
+    assert (flush(zone), zone.hosts()) == ({}, [C, C, B])
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_the_preview_and_the_forecast_of_a_failure_are_what_a_flush_does(zone, seed):
+    chance = random.Random(seed)
+    zone.group("ROLE=[NAME=web, POLICY=ANTI_AFFINED]")
+    for host in (B, C):
+        leave_room(zone, host, chance.randrange(40, 200))
+    for _ in range(chance.randint(2, 6)):
+        rule = chance.choice(["", "", role("web"), f'SCHED_REQUIREMENTS="ID != {B}"'])
+        deploy(zone, chance.randrange(10, 100), f"HA_POLICY=RESTART {rule}")
+    planned = {vm: A if isinstance(it, str) else it for vm, it in preview(zone).items()}
+    hosts = Host.load_all(zone.known, (A, B, C))
+    failure = HostFailure(new_call(zone.known, ONEADMIN), hosts[0], hosts, zone.offers())
+    at_once(failure.predict(hosts[0].vms))
+
+    zone.call("host.flush", A)
+    zone.maintain()
+    assert dict(enumerate(zone.hosts())) == planned
+    assert failure.without_room == zone.hosts().count(A)
 
 
 def test_earlier_vms_use_up_the_capacity(zone):

@@ -1,11 +1,14 @@
 """A host's maintenance is stored: the leader empties the host, and enabling it ends that."""
 
+import random
+from contextlib import suppress
+
 import pytest
 
 from oned.model.calls.failures import Failure
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import findings, maintenance, reports
-from oned.resources.hosts.model import DISABLED, OFFLINE, Host
+from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
 from oned.resources.problems import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import emptying
@@ -71,7 +74,7 @@ def test_enabling_the_host_ends_a_blocked_flush(zone):
 
 
 @pytest.mark.parametrize("status", [1, 2])
-def test_disabling_keeps_a_maintenance_but_ends_a_return(zone, status):
+def test_disabling_keeps_a_maintenance_and_interrupts_a_return(zone, status):
     zone.deploy()
     zone.call("host.flush", A)
     zone.maintain()
@@ -82,7 +85,72 @@ def test_disabling_keeps_a_maintenance_but_ends_a_return(zone, status):
     zone.call("host.status", A, 0)  # as `onehost forceupdate` does
     assert stage(zone) == "RETURNING"
     zone.call("host.status", A, status)
-    assert (zone.maintain(), stage(zone), zone.hosts()) == ({}, "", [B])
+    assert (standings(zone), stage(zone), zone.hosts()) == (["MOVED"], "EMPTIED", [B])
+
+
+COMMANDS = {
+    "flush": ("host.flush", A),
+    "enable": ("host.status", A, 0),
+    "disable": ("host.status", A, 1),
+    "offline": ("host.status", A, 2),
+    "return": ("host.status", A, 0, True),
+}
+
+
+@pytest.mark.parametrize("seed", range(25))
+def test_the_vms_come_back_after_any_order_of_commands(zone, seed):
+    def send(name):
+        with suppress(Failure):  # After a full return, there is nothing to bring back.
+            zone.call(*COMMANDS[name])
+        with zone.known.draft() as draft:  # The monitor reports.
+            if (host := draft.edit(Host, A)).state == INIT:
+                host.state, host.share = MONITORED, host.share | measured
+
+    chance = random.Random(seed)
+    for _ in range(3):
+        zone.deploy()
+    share = Host.load(zone.known, A).share
+    measured = {name: share[name] for name in ("TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU")}
+    for name in ["flush", *chance.choices(list(COMMANDS), k=5)]:
+        send(name)
+        if chance.random() < 0.8:
+            zone.maintain(finishes=chance.random() < 0.4)
+    send("return")
+    assert (zone.maintain(), stage(zone), zone.hosts()) == ({}, "", [A, A, A])
+    assert not maintenance.MAINTENANCES.find(zone.known) + maintenance.MOVERS.find(zone.known)
+
+
+def test_a_much_later_flush_begins_a_new_list(zone, monkeypatch):
+    monkeypatch.setattr(maintenance, "MERGE_SECONDS", -1)
+    for _ in range(2):
+        zone.deploy()
+        zone.call("host.flush", A)
+        zone.maintain()
+        zone.call("host.status", A, 0)
+    zone.call("host.status", A, 1)
+    zone.call("host.status", A, 0, True)
+    zone.maintain()
+    assert zone.hosts() == [B, A]
+
+
+def test_a_vm_that_was_left_on_its_new_host_returns_there(zone):
+    zone.deploy()
+    for host in (A, B):
+        zone.call("host.flush", host)
+        zone.maintain()
+        zone.call("host.status", host, 0, host == B)
+    zone.maintain()
+    assert zone.hosts() == [B]
+
+
+def test_only_the_vms_that_a_request_has_moved_are_counted(zone):
+    zone.deploy(ONLY_HERE)
+    zone.deploy()
+    for command, moved, total in (("flush", 1, 2), ("flush", 0, 1), ("return", 0, 1)):
+        zone.call(*COMMANDS[command])
+        if command == "flush":
+            zone.maintain()
+        assert f"<MOVED>{moved}</MOVED><TOTAL>{total}</TOTAL>" in zone.call("host.maintenance", A)
 
 
 def test_a_failed_migration_is_repeated_only_by_another_flush(zone):

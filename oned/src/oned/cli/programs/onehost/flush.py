@@ -46,7 +46,7 @@ class Flush:
         self._is_return = True
         for oid in self._hosts:
             self._session.call("one.host.status", oid, _ENABLE, True)
-        self._follow(wait=wait, advice="Fix the causes above, and repeat this within an hour.")
+        self._follow(wait=wait, advice="Fix the causes above, and repeat this.")
 
     def _follow(self, *, wait: bool, advice: str) -> None:
         """Print the progress once, or with ``wait`` until it has ended. Raise if VMs are stuck."""
@@ -74,6 +74,8 @@ class Flush:
         report = self._session.document("one.host.maintenance", host)
         if not self._is_return and report.findtext("STATE") in (None, "RETURNING"):
             raise CommandError(f"Host {host} was enabled, which has ended its maintenance.")
+        if self._is_return and report.findtext("STATE") not in (None, "RETURNING"):
+            raise CommandError(f"Host {host} was disabled, which has interrupted the return.")
         for vm in report.iterfind("VM"):
             yield number(vm, "ID"), vm.findtext("STANDING", ""), vm.findtext("TEXT", "")
 

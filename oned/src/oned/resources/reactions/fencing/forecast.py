@@ -7,7 +7,7 @@ and quotas are checked for each VM alone.
 ``offers`` has the hosts and datastores that take VMs.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
@@ -15,22 +15,19 @@ from typing import NamedTuple
 from oned.model import activation, zones
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Failure
+from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.slices import OBJECT, Steps
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import findings
-from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Capacity, Host
+from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
 from oned.resources.reactions.fencing import jobs, phases
 from oned.resources.vms.ha import evacuation, policy
 from oned.resources.vms.lifecycle import Run, restore_guard, store
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import demands
-from oned.resources.vms.scheduler.choice import DatastoreOffer, HostOffer, NoPlacement, choose
+from oned.resources.vms.scheduler.departures import Departures
 from oned.resources.vms.scheduler.offers import Offers
-from oned.resources.vms.scheduler.screening import Screening, requirements
 
 _VM_COST = 4 * OBJECT
-_FULL_HOSTS_TRIED = 20
 _WAITS = "Its policy is to wait for its host"
 
 
@@ -89,10 +86,7 @@ class HostFailure:
         self.without_room = 0
         self._host = host
         self._offers = offers
-        self._ranking = offers.ranking.copy()
-        self._ranking.put(host.oid, None)
-        self._targets: dict[int, int] = {}
-        self._screening: Screening | None = None
+        self._departures = Departures(offers, host.oid)
         any_method = _fencing_obstacle(host, hosts)
         self._power_obstacle = any_method or _device_obstacle(call, host)
         self._can_blocklist = not any_method and phases.can_blocklist(call, host)
@@ -121,9 +115,8 @@ class HostFailure:
             outlook = outlooks[vm.oid]
             try:
                 yield from self._place(vm, is_recreated=outlook.is_recreated)
-            except (NoPlacement, Failure) as error:
-                reason = error.reason if isinstance(error, Failure) else str(error)
-                obstacles = {Cause.PLACEMENT: f"No other host can take it. {reason}"}
+            except Failure as failure:
+                obstacles = {Cause.PLACEMENT: f"No other host can take it. {failure.reason}"}
                 outlooks[vm.oid] = outlook._replace(obstacles=outlook.obstacles or obstacles)
                 self.without_room += 1
             yield _VM_COST + len(self._offers.hosts)
@@ -160,48 +153,13 @@ class HostFailure:
         return ""
 
     def _place(self, vm: Vm, *, is_recreated: bool) -> Steps[None]:
-        """Book the best other host for a VM in this simulation.
-
-        Raises ``NoPlacement`` if none fits, or ``Failure`` if its requirements are invalid.
-        """
-        call = self._call
-        screening = self._screening
-        if screening is None or screening.wanted != requirements(vm):
-            screening = Screening(call, vm, self._offers)
-            yield from screening.slices
-            self._screening = screening
-        request = demands.build_request(call, vm, self._offers, screening, planned=self._targets)
-        if not is_recreated:
-            stores = [demands.own_datastore(call, vm)]
-        elif vm.lock:
-            raise NoPlacement("The scheduler skips it while it is locked")
-        else:
-            stores = demands.datastores(vm, screening, self._offers.datastores.values())
-        # As after a real failure, the host needs no room for the VMs that are affined to this one.
-        request = request._replace(group_needs=None)
-        hosts = _worth_trying(screening.ordered(self._ranking), request.needs, stores)
-        target = choose(request, hosts, stores).host
-        self._targets[vm.oid] = target
-        self._ranking.book(target, request.needs)
-
-
-def _worth_trying(
-    hosts: Iterable[HostOffer], needs: Capacity, stores: Sequence[DatastoreOffer]
-) -> Iterator[HostOffer]:
-    """Yield the hosts that have one of ``stores`` and enough CPU and memory, then a few full ones.
-
-    Those few give the reason if none fits. Trying all would take minutes in a large, full zone.
-    """
-    clusters = frozenset[int]().union(*(store.clusters for store in stores))
-    full: list[HostOffer] = []
-    for host in hosts:
-        if host.cluster not in clusters:
-            continue
-        if needs.cpu <= host.free.cpu and needs.memory_kb <= host.free.memory_kb:
-            yield host
-        elif len(full) < _FULL_HOSTS_TRIED:
-            full.append(host)
-    yield from full
+        """Book the best other host for a VM in this simulation, or raise ``Failure``."""
+        if is_recreated and vm.lock:
+            raise action_error("The scheduler skips it while it is locked")
+        target = yield from self._departures.choose(
+            self._call, vm, has_failed=True, is_recreated=is_recreated
+        )
+        self._departures.book(vm, target)
 
 
 def inherited_policy(call: Call, vm: Vm) -> str:

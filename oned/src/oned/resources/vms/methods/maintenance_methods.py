@@ -42,7 +42,7 @@ def describe(host_id: int, call: Call) -> Steps[str]:
         return "<MAINTENANCE/>"
     progresses = yield from emptying.report(call, row)
     records = []
-    for oid, (standing, text) in progresses.items():
+    for oid, (standing, text, _) in progresses.items():
         vm = Vm.load(call.reader, oid)
         is_visible = vm and call.may(needs(Right.USE, vm, Vm.KIND, lock=False))
         fields = {"ID": oid, "NAME": "", "STANDING": standing.value, "TEXT": standing.lower()}

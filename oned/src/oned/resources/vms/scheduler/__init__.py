@@ -15,7 +15,8 @@ choice        picks a host and a datastore, or gives the reasons against them
 scheduling    deploys pending VMs in batches, in the order of the ``backlog``
 window        delays VMs for SCHED_MAX_WND_TIME
 rescheduling  finds another host for a VM
-emptying      moves the VMs of a host in maintenance; ``flushing`` predicts which would stay
+departures    plans the next hosts of all VMs of one host
+emptying      moves the VMs of a host in maintenance, as ``flushing`` plans
 optimizer     balances or packs; ``planning`` feeds it a cluster, and ``plans`` applies the result
 explanation   ``onevm why`` and dry runs
 """

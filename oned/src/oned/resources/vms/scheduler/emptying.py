@@ -24,10 +24,12 @@ from oned.resources.vms.lifecycle import Role, Run, group_membership, store
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.resched import Resched
-from oned.resources.vms.scheduler import demands, rescheduling
+from oned.resources.vms.scheduler import demands, flushing, rescheduling
 from oned.resources.vms.scheduler.choice import NoPlacement, examine
+from oned.resources.vms.scheduler.departures import Departures, in_order
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening
+from oned.resources.vms.steps.migration.tables import ROUTES
 
 RETURN_SECONDS = 3600
 """A return ends when no migration has begun for so long, so that no VM moves much later."""
@@ -55,10 +57,18 @@ _DUE = (Standing.WAITING, Standing.BLOCKED)
 
 
 class Progress(NamedTuple):
-    """A VM's standing, and a phrase that says what it does or why it stays."""
+    """A VM's standing, and a phrase that says what it does or why it stays.
+
+    Attributes:
+        is_counted: False if it has ended, or was where it should be before this round.
+    """
 
     standing: Standing
     text: str
+    is_counted: bool = True
+
+
+_GONE = Progress(Standing.GONE, "gone", is_counted=False)
 
 
 def subjects(call: Call, row: Maintenance) -> list[int]:
@@ -84,17 +94,20 @@ def progress(call: Call, row: Maintenance, oid: int) -> Progress:
     """Return how far the VM ``oid`` is in this maintenance."""
     vm = Vm.load(call.reader, oid)
     if vm is None:
-        return Progress(Standing.GONE, "gone")
+        return _GONE
     run = store.load(Draft(call), vm)
     is_there = any(placement.host_id == row.host_id for placement in run.placements)
     is_on_host = run.state.is_on_host
     is_home = is_on_host and vm.current_history.hid == row.host_id
     is_returning = row.stage == Stage.RETURNING
     if not is_on_host and (is_returning or not is_there):
-        return Progress(Standing.GONE, "gone")
+        return _GONE
     if (is_home and not run.spans_hosts) if is_returning else not is_there:
         host = vm.current_history.hostname
-        return Progress(Standing.MOVED, f"{'is on' if is_returning else 'moved to'} {host}")
+        stored = MOVERS.get(call.reader, row.host_id, oid)
+        is_new = stored is not None and stored.round == row.round
+        verb = "moved to" if is_new and not is_returning else "is on"
+        return Progress(Standing.MOVED, f"{verb} {host}", is_new)
     if row.stage == Stage.EMPTIED:
         return Progress(Standing.FAILED, "it has come since. To move it, flush the host again")
     if is_returning and call.view(Host, row.host_id).template.get("ERROR"):
@@ -145,7 +158,7 @@ def _activity(run: Run, *, is_home: bool) -> str:
 
 def in_progress(call: Call) -> list[Maintenance]:
     """Return the maintenances that still have VMs to move."""
-    return [row for row in MAINTENANCES.find(call.reader) if row.stage != Stage.EMPTIED]
+    return [row for row in MAINTENANCES.find(call.reader) if row.stage in maintenance.MOVING]
 
 
 def is_due(call: Call, row: Maintenance, oid: int) -> bool:
@@ -153,22 +166,36 @@ def is_due(call: Call, row: Maintenance, oid: int) -> bool:
     return progress(call, row, oid).standing in _DUE
 
 
-def plan(
-    call: Call, row: Maintenance, oid: int, offers: Offers, screening: Screening
-) -> int | None:
-    """Return the ID of the VM's next host, or None if a host is at its limit of migrations.
+def queue(call: Call, row: Maintenance) -> Steps[list[int]]:
+    """Return a maintenance's VMs in the order in which they get room."""
+    return in_order(call, subjects(call, row))
+
+
+def plan(call: Call, row: Maintenance, oid: int, departures: Departures) -> Steps[int | None]:
+    """Return the ID of the host to which the VM should begin to move now, or None.
+
+    A VM that must wait, for its own operation or for a host's other migrations, books its room in
+    ``departures`` all the same, so that no smaller VM takes it.
 
     Raises:
         Failure: the VM may not move, or does not fit.
     """
+    standing = progress(call, row, oid).standing
+    is_returning = row.stage == Stage.RETURNING
+    if standing not in _DUE and (is_returning or standing is not Standing.BUSY):
+        return None
     vm = call.load(Vm, oid)
     _check_may_move(call, row, vm)
-    busy = rescheduling.busy_hosts(call)
-    if row.stage == Stage.RETURNING:
-        _check_fits_again(call, row, vm, offers, screening)
-        return None if vm.current_history.hid in busy else row.host_id
-    chosen = rescheduling.best_host(call, vm, offers, screening, busy=busy)
-    return None if chosen in busy else chosen
+    if is_returning:
+        _check_fits_again(
+            call, row, vm, departures.offers, (yield from departures.screen(call, vm))
+        )
+        target, other = row.host_id, vm.current_history.hid
+    elif (booked := (yield from flushing.plan(call, vm, departures))) is None:
+        return None
+    else:
+        target = other = booked
+    return target if standing in _DUE and other not in rescheduling.busy_hosts(call) else None
 
 
 def _check_may_move(call: Call, row: Maintenance, vm: Vm) -> None:
@@ -228,11 +255,13 @@ def explain(call: Call, row: Maintenance, oid: int, refusal: str) -> None:
     """
     if not _current(call, row):
         return
-    standing, text = progress(call, row, oid)
+    standing, text, _ = progress(call, row, oid)
     reason = refusal if standing in _DUE else text if standing is Standing.FAILED else ""
     reason = xml.printable(reason)[: maintenance.REASON_LENGTH_MAX]
     mover = maintenance.mover(call, row, oid)
-    if mover.reason != reason:
+    # A migration that an earlier round began counts for the round in which it ends.
+    is_inherited = ROUTES.get(call.reader, oid) and MOVERS.get(call.reader, *mover[:2]) != mover
+    if mover.reason != reason or is_inherited:
         with Draft(call) as draft:
             draft.put(MOVERS, mover._replace(reason=reason))
             if reason:
@@ -266,8 +295,8 @@ def summary(progresses: dict[int, Progress]) -> str:
 
 
 def counts(progresses: dict[int, Progress]) -> tuple[int, int]:
-    """Return how many VMs have moved, and how many there are without those that are gone."""
-    standings = [it.standing for it in progresses.values() if it.standing is not Standing.GONE]
+    """Return how many VMs have moved in this round, and how many it has to move in all."""
+    standings = [it.standing for it in progresses.values() if it.is_counted]
     return standings.count(Standing.MOVED), len(standings)
 
 

@@ -1,65 +1,57 @@
-"""Predicts which VMs the scheduler cannot move when their host is *flushed* (disabled and emptied).
+"""Plans the moves of the VMs whose host is *flushed* (disabled and emptied), but starts none.
 
-It uses the scheduler's choice of a host and the checks of a migration, but starts none: drafting a
-migration's rows and orders costs ten times as much. ``offers`` has the available hosts.
+The leader carries this plan out, and a preview only shows it. It has the checks of a migration, but
+does not draft the migration's rows and orders, which costs ten times as much.
 """
 
-from collections.abc import Hashable, Iterator
+from dataclasses import replace
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
+from oned.model.calls.slices import Steps
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import DISABLED, Host
 from oned.resources.vms import lifecycle
-from oned.resources.vms.capacity import demand
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle import engine, restore_guard
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import migrate
 from oned.resources.vms.operations.resched import Resched
 from oned.resources.vms.scheduler import rescheduling
-from oned.resources.vms.scheduler.offers import Offers
-from oned.resources.vms.scheduler.screening import Screening, requirements
+from oned.resources.vms.scheduler.departures import Departures
+from oned.resources.vms.steps.migration.tables import ROUTES
 
 
-class Simulation:
-    """Moves the VMs of one host in memory, one after the other. Nothing is stored."""
+def plan(call: Call, vm: Vm, departures: Departures) -> Steps[int | None]:
+    """Book a VM's next host and return its ID, or return None if the VM is moving already.
 
-    def __init__(self, call: Call, host_id: int, offers: Offers) -> None:
-        """Make ``call`` and ``offers`` treat the host as disabled. Use neither for other work."""
-        home = call.load(Host, host_id)
-        home.state = DISABLED
-        call.assume(home)
-        offers.put_host(host_id, home)
-        self._call = call
-        self._offers = offers
-        self._right = lifecycle.right(call, "resched")
-        self._screenings: dict[Hashable, Screening] = {}
-        self._targets: dict[int, int] = {}
+    Raises ``Failure`` if the VM cannot move.
+    """
+    if vm.current_history.hid != departures.host_id or ROUTES.get(call.reader, vm.oid):
+        return None
+    _check_may_leave(vm)
+    target = yield from departures.choose(call, vm)
+    if vm.lifecycle_state in Resched.KIND.begins_in:  # A busy VM moves once it is idle.
+        _check_move(call, vm, departures.offers.hosts[target])
+    departures.book(vm, target)
+    return target
 
-    def move(self, oid: int) -> Iterator[None]:
-        """Choose a VM's next host, and reserve its CPU and memory there. Yield to allow pauses.
 
-        Raises:
-            Failure: the caller may not reschedule the VM, or it cannot move.
-        """
-        call = self._call
-        offers = self._offers
-        vm = call.load_authorized(Vm, oid, self._right, lock=False)
-        _check_may_leave(vm)
-        key = tuple(requirements(vm).items())
-        if key not in self._screenings:
-            screening = Screening(call, vm, offers)
-            yield from screening.slices
-            self._screenings[key] = screening
-        target = rescheduling.best_host(
-            call, vm, offers, self._screenings[key], planned=self._targets
-        )
-        if vm.lifecycle_state in Resched.KIND.begins_in:  # A busy VM moves once it is idle.
-            _check_move(call, vm, offers.hosts[target])
-        offers.ranking.book(target, demand.capacity(vm))
-        self._targets[oid] = target
+def preview(call: Call, oid: int, departures: Departures) -> Steps[int | None]:
+    """Return ``plan`` for VM ``oid`` as if the caller had flushed its host.
+
+    Raises ``Failure`` also if the caller may not reschedule the VM.
+    """
+    vm = call.load_authorized(Vm, oid, lifecycle.right(call, "resched"), lock=False)
+    return plan(call, vm, departures)
+
+
+def as_if_flushed(call: Call, host_id: int) -> Call:
+    """Return a call for ``preview``, to which the host appears disabled."""
+    call = call.again()
+    call.assume(replace(call.load(Host, host_id), state=DISABLED))
+    return call
 
 
 def _check_may_leave(vm: Vm) -> None:

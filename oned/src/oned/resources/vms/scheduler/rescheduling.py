@@ -5,7 +5,7 @@ for them.
 """
 
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
 from oned.model.calls.call import Call
@@ -22,10 +22,18 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import migrate
 from oned.resources.vms.operations.migrate import SAVE
 from oned.resources.vms.scheduler import demands
-from oned.resources.vms.scheduler.choice import NoPlacement, choose
+from oned.resources.vms.scheduler.choice import (
+    DatastoreOffer,
+    HostOffer,
+    NoPlacement,
+    Request,
+    choose,
+)
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening
 from oned.resources.vms.steps.migration.tables import MARKS, ROUTES
+
+_HOPELESS_HOSTS_TRIED = 20
 
 
 def busy_hosts(call: Call) -> set[int]:
@@ -90,26 +98,61 @@ def best_host(
 
     ``planned`` maps IDs of other VMs to the hosts on which affinity rules should assume them.
     """
-    home = vm.current_history
-    stores = [demands.own_datastore(call, vm)]
     request = demands.build_request(
         call, vm, offers, screening, keeps_memory=keeps_memory(call, vm), planned=planned
     )
-    occupied = {home.hid, *(row.host_id for row in PLACEMENTS.find(call.reader, vm=vm.oid))}
     ordered = screening.ordered(offers.ranking)
     if busy:
         ordered = sorted(ordered, key=lambda offer: offer.oid in busy)
+    return first_fitting(call, vm, offers, request, ordered, [demands.own_datastore(call, vm)])
+
+
+def first_fitting(  # noqa: PLR0917
+    call: Call,
+    vm: Vm,
+    offers: Offers,
+    request: Request,
+    hosts: Iterable[HostOffer],
+    stores: Sequence[DatastoreOffer],
+) -> int:
+    """Return the ID of the first of ``hosts`` to which a VM can move, or raise ``Failure``."""
+    home = vm.current_history
+    occupied = {home.hid, *(row.host_id for row in PLACEMENTS.find(call.reader, vm=vm.oid))}
     others = (
         offer
-        for offer in ordered
-        if offer.oid not in occupied and offers.hosts[offer.oid].vm_mad == home.vm_mad
+        for offer in hosts
+        if offer.oid not in occupied
+        and (host := offers.hosts.get(offer.oid))
+        and host.vm_mad == home.vm_mad
     )
     if (first := next(others, None)) is None:
         raise action_error(f"No other host with VM_MAD {home.vm_mad} is enabled")
     try:
-        return choose(request, chain([first], others), stores).host
+        return choose(request, _worth_trying(chain([first], others), request, stores), stores).host
     except NoPlacement as reason:
         raise action_error(str(reason)) from None
+
+
+def _worth_trying(
+    hosts: Iterable[HostOffer], request: Request, stores: Sequence[DatastoreOffer]
+) -> Iterator[HostOffer]:
+    """Yield the hosts that have one of ``stores`` and enough CPU and memory, then a few others.
+
+    Those few give the reason if none fits. Trying all would take minutes in a large, full zone.
+    """
+    clusters = frozenset[int]().union(*(store.clusters for store in stores))
+    needs = request.needs
+    full: list[HostOffer] = []
+    unsuitable: list[HostOffer] = []
+    for host in hosts:
+        if host.cluster not in clusters or not request.accepts_host(host.oid):
+            unsuitable.append(host)
+        elif needs.cpu <= host.free.cpu and needs.memory_kb <= host.free.memory_kb:
+            yield host
+        else:
+            full.append(host)
+    unsuitable.sort(key=lambda host: host.cluster not in clusters)
+    yield from (full + unsuitable)[:_HOPELESS_HOSTS_TRIED]
 
 
 def carry_out(call: Call, oid: int, host_id: int | None) -> None:
