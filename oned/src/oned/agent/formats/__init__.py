@@ -3,6 +3,7 @@
 The modules are mostly independent. For firewalls, begin with ``nftables``.
 
 contents       recognizes files that are not bootable disks
+dnsmasq        renders a gateway's DHCP, DNS and router advertisements
 image_headers  detects the format of a disk image
 ip_listing     parses the host's interfaces, addresses and routes
 iso            writes and lists CD images
