@@ -83,6 +83,7 @@ def _prepare(verb: str, debian: tuple[int, ...]) -> None:
         case "prepare":
             packages.install()
             guests.build()
+            guests.build(guests.DHCP_SOURCE, str(guests.folder(guests.SOURCE)))
             guests.build(guests.INSTALLER_SOURCE)
             guests.build(guests.WRITER_SOURCE)
             for release in debian:

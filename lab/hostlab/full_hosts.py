@@ -30,6 +30,7 @@ PACKAGES = (
     ),
     *("ovmf", "swtpm-tools", "nftables", "openvswitch-switch", "lvm2", "thin-provisioning-tools"),
     *("nfs-common", "restic", "rsync", "fence-agents", "ipmitool"),
+    *("dnsmasq-base", "keepalived", "conntrack"),
     # for tests
     *("auditd", "nfs-kernel-server", "iputils-ping", "iptables", "ipset", "tcpdump", "strace"),
     "curl",

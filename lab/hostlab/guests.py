@@ -18,6 +18,7 @@ from lab.processes import wait_until
 
 SOURCE = Path(__file__).resolve().parent / "guest"
 DEBIAN_SOURCE = SOURCE.with_name("debian")
+DHCP_SOURCE = SOURCE.with_name("dhcp-guest")
 UEFI_SOURCE = SOURCE.with_name("uefi")
 INSTALLER_SOURCE = SOURCE.with_name("installer")
 WRITER_SOURCE = SOURCE.with_name("writer")
@@ -33,6 +34,11 @@ PROBE_SECONDS = 10
 def linux() -> Path:
     """A qcow2 image. Beside it are its vmlinuz, initrd and cmdline."""
     return _built("disk.qcow2")
+
+
+def dhcp() -> Path:
+    """A qcow2 image of the Linux guest that has no context and uses only DHCP. See ``ask``."""
+    return _built("dhcp.qcow2", DHCP_SOURCE, "prepare", str(folder(SOURCE)))
 
 
 def tiny() -> Path:
@@ -67,13 +73,13 @@ def tiny_boots(disk: Path) -> int:
         return int.from_bytes(file.read(2), "little")
 
 
-def page(address: str, path: str = "/") -> dict[str, Any]:
+def page(address: str, path: str = "/", seconds: float = 10) -> dict[str, Any]:
     """What the Linux guest says about itself; empty if it does not answer."""
     # A short timeout to connect: the kernel would only retry once a second.
     with closing(HTTPConnection(address, timeout=0.1)) as connection:
         try:
             connection.connect()
-            connection.sock.settimeout(10)
+            connection.sock.settimeout(seconds)
             connection.request("GET", path)
             return dict(json.load(connection.getresponse()))
         except OSError, HTTPException, ValueError:
@@ -86,6 +92,16 @@ def details(address: str) -> dict[str, Any]:
         assignments = shlex.split(b64decode(found["context"]).decode(), comments=True)
         found["context"] = dict(each.split("=", 1) for each in assignments)
     return found
+
+
+def ask(address: str, question: str) -> str:
+    """Return the answer of the DHCP guest at HOST or HOST:PORT, or "" if it has none.
+
+    ``lease`` returns its address, MTU, router, name server and search domain; ``sender`` the
+    address that it sees the question come from; ``resolve=NAME`` an IPv4 address; and
+    ``fetch=URL`` the MD5 digest of that file.
+    """
+    return str(page(address, f"/cgi-bin/ask?{question}", 120).get("answer", ""))
 
 
 def wait_for_page(address: str, seconds: float = 120) -> dict[str, Any]:
@@ -138,7 +154,7 @@ def folder(source: Path, *arguments: str) -> Path:
     return CACHE / f"guests-{hashlib.sha256(sources).hexdigest()[:12]}"
 
 
-def _built(name: str, source: Path = SOURCE, verb: str = "prepare") -> Path:
-    if not (file := folder(source) / name).exists():
+def _built(name: str, source: Path = SOURCE, verb: str = "prepare", *arguments: str) -> Path:
+    if not (file := folder(source, *arguments) / name).exists():
         raise goprograms.NotBuilt(f"the lab's guests are not built: python -m lab.hostlab {verb}")
     return file

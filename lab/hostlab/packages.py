@@ -11,6 +11,8 @@ from lab.hostlab.processes import run
 FOR_HOSTS = (
     *("qemu-system-x86", "qemu-utils", "libvirt-daemon-system", "libvirt-clients", "python3"),
     *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables", "procps"),
+    # for gateways
+    *("dnsmasq-base", "keepalived", "conntrack"),
     # to unpack images
     "zstd",
     # for backup datastores
@@ -27,6 +29,8 @@ PACKAGES = (
     "openipmi",
     # to read context CDs in tests
     "genisoimage",
+    # to test gateways
+    "isc-dhcp-client",
     # to build the guests
     *("busybox-static", "cpio", "fdisk", "mtools", "syslinux", "e2fsprogs", "xz-utils"),
     *("gcc", "make"),

@@ -35,6 +35,8 @@ UTIL_LINUX = Oldest("util-linux", (2, 33), "on hosts and storage hosts")
 LIBVIRT = Oldest("libvirt", (7, 0), "on hosts")
 QEMU = Oldest("QEMU", (5, 2), "on hosts")
 NFTABLES = Oldest("nftables", (0, 9, 8), "on hosts, for security groups")
+DNSMASQ = Oldest("dnsmasq", (2, 85), "on hosts, for gateways")
+KEEPALIVED = Oldest("keepalived", (2, 1), "on hosts, for gateways")
 RESTIC = Oldest("restic", (0, 14), "on every machine that uses a restic datastore")
 
 ALL = tuple(it for it in tuple(globals().values()) if isinstance(it, Oldest))

@@ -40,6 +40,10 @@ PACKAGES = (
     Package("sudo", "sudo", ("sudo",)),
     Package("iproute2", "iproute", ("ip",)),
     Package("nftables", "nftables", ("nft",)),
+    # None of these three starts a service: keepalived's waits for a configuration file.
+    Package("dnsmasq-base", "dnsmasq", ("dnsmasq",)),
+    Package("keepalived", "keepalived", ("keepalived",)),
+    Package("conntrack", "conntrack-tools", ("conntrack",)),
     Package("libvirt-daemon-system", "libvirt-daemon-kvm"),
     Package("libvirt-clients", "libvirt-client"),
     Package("qemu-system-x86", "qemu-kvm-core", machine="x86_64"),
@@ -47,6 +51,10 @@ PACKAGES = (
     Package("qemu-system-arm", "qemu-kvm-core", machine="aarch64"),
     Package("qemu-efi-aarch64", "edk2-aarch64", machine="aarch64"),
 )
+
+GATEWAY_PROGRAMS = ("ip", "nft", "dnsmasq", "keepalived", "conntrack")
+GATEWAYS = "GATEWAYS"
+"""The host attribute that is YES if the host can run gateways, and else NO or missing."""
 
 GROUPS = {"libvirt": ("kvm", "qemu"), "kvm": ("kvm",)}
 """The groups of the user, each with the VM_MADs that need it."""
