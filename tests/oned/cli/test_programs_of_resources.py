@@ -137,6 +137,11 @@ async def test_quotas(typed, tmp_path):
     ]
     _, shown, _ = await typed("oneuser", "show", "ann")
     assert "  0 /   5" in shown[shown.index("VMS USAGE & QUOTAS") :]
+    path.write_text("VM = [ VMS = 50000, CPU = 120000 ]")
+    await typed("oneuser", "quota", "ann", path)
+    for command in (("show", "ann"), ("list",)):
+        _, shown, _ = await typed("oneuser", *command)
+        assert ("0 / 50000" in shown, "/ 120000.0" in shown) == (True, True)
 
 
 async def test_filters_hold_for_documents_too(typed):

@@ -131,7 +131,7 @@ def _in_list(value: Value) -> Value:
 def columns(*, cpu: int) -> tuple[Column, ...]:
     """Return the quota columns of a list. ``cpu`` is the width of the CPU column."""
     return tuple(
-        Column(name, description, size, _in_list(_used_of(tag, width, show)))
+        Column(name, description, size, _in_list(_used_of(tag, width, show)), adjusts=True)
         for name, description, size, tag, width, show in (
             ("VMS", "Virtual machines, and how many are allowed", 9, "VMS", 3, _whole),
             ("MEMORY", "Memory, and how much is allowed", 15, "MEMORY", 6, _megabytes),
@@ -144,7 +144,7 @@ def columns(*, cpu: int) -> tuple[Column, ...]:
 def _columns(*columns: tuple[str, int, str, int, _Show]) -> tuple[Column, ...]:
     """Build ``used / limit`` columns from (title, size, XML tag, number width, formatter)."""
     return tuple(
-        Column(name, "", size, _used_of(tag, width, show))
+        Column(name, "", size, _used_of(tag, width, show), adjusts=True)
         for name, size, tag, width, show in columns
     )
 
