@@ -167,6 +167,41 @@ def test_after_a_lost_answer_only_the_true_one_says_that_nothing_was_changed(sta
     assert kind_of_failure(start("reset", *[answer] * 20).client(0.7)) == kind
 
 
+@pytest.fixture
+def saved(start, tmp_path, monkeypatch):
+    """Two servers. The first is the saved endpoint, which an earlier command has called."""
+    first, second = start("done"), start("done")
+    first.probe["servers"] = second.probe["servers"] = [first.endpoint, second.endpoint]
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / ".one").mkdir()
+    (tmp_path / ".one/one_endpoint").write_text(f"{first.endpoint}\n")
+    assert first.client().call(WRITE) == 7
+    first.shutdown()  # The kernel still accepts connections, as for a frozen process.
+    return first, second
+
+
+@pytest.mark.parametrize("method", [READ, WRITE])
+@pytest.mark.parametrize("is_dead", [False, True])
+def test_a_later_command_knows_the_servers_behind_the_saved_endpoint(saved, method, is_dead):
+    first, second = saved
+    if is_dead:
+        first.server_close()
+    assert first.client().call(method) == 7
+    assert len(second.keys) == 1
+
+
+@pytest.mark.parametrize("change", ["another zone", "another endpoint", "a broken file"])
+def test_remembered_servers_get_no_call_after(saved, tmp_path, change):
+    first, second = saved
+    first.server_close()
+    if change == "another zone":
+        second.probe["history"] = "other"
+    else:
+        name = "one_endpoint" if change == "another endpoint" else "one_servers"
+        (tmp_path / ".one" / name).write_text("[1]")
+    assert (kind_of_failure(first.client(0.3)), second.keys) == ("transient", [])
+
+
 def test_a_refused_login_is_not_repeated(start):
     server = start(("transient", 0x100), "done")
     assert kind_of_failure(server.client()) == "transient"

@@ -10,6 +10,7 @@ toolkit           builds and runs those clients
 declare           the columns, sections and commands from which they are declared
 client            the XML-RPC client
 failover          repeats a client's calls through a change of the leader
+known_servers     remembers the servers behind the saved endpoint
 command           usage texts, error messages and exit codes
 topics            groups the commands in ``--help`` by task, and gives them examples
 confirmation      the flag ``--confirm``, and the question that is asked without it

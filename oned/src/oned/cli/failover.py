@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
@@ -23,6 +24,7 @@ lazy import json
 
 from oned.base.addresses import is_loopback
 from oned.base.constants import HOLD_SECONDS, PROBE_HEADER
+from oned.cli import known_servers
 from oned.cli.client import (
     ApiError,
     Client,
@@ -32,6 +34,7 @@ from oned.cli.client import (
     UnreachableError,
     kind_of_status,
 )
+from oned.cli.known_servers import Known
 from oned.model.calls.failures import Code, FailureKind
 
 REPEAT_SECONDS = 60.0
@@ -108,13 +111,14 @@ type _Outcomes = SimpleQueue[tuple[Client, Any]]
 
 def with_failover(client: Client) -> Client:
     """Return a copy of ``client`` whose calls outlast a change of the leader."""
-    return replace(client, failover=_Failover().call)
+    return replace(client, failover=_Failover(client.endpoint).call)
 
 
 class _Failover:
     """What a command knows of its zone's servers, and which of them it calls now."""
 
-    def __init__(self) -> None:
+    def __init__(self, first: str) -> None:
+        self._first = first
         self._endpoint = ""
         self._probed: Probed | None = None
         self._servers: tuple[str, ...] = ()
@@ -197,11 +201,18 @@ class _Failover:
             return REPEAT_SECONDS if is_lost else HOLD_SECONDS
         if self._knows_zone:
             return REPEAT_SECONDS
+        if self._probed is None and self._remembered.servers:
+            return HOLD_SECONDS
         is_unreached = is_first and isinstance(error, UnreachableError)
         is_fixed = is_loopback(urlsplit(server.endpoint.strip()).hostname or "")
         if is_unreached and (is_fixed or isinstance(error.__cause__, socket.gaierror)):
             return 0  # No election makes this address work.
         return STRANGER_SECONDS
+
+    @cached_property
+    def _remembered(self) -> Known:
+        """What an earlier command has learned. It counts until a probe is answered."""
+        return known_servers.load(self._first)
 
     @property
     def _knows_zone(self) -> bool:
@@ -250,7 +261,7 @@ class _Failover:
         Returns False if none says so soon.
         """
         time.sleep(_PAUSE_SECONDS)
-        if not self._knows_zone:
+        if not (self._knows_zone if self._probed else self._remembered.servers):
             return False
         outcomes: _Outcomes = SimpleQueue()
         with suppress(Empty):
@@ -264,7 +275,8 @@ class _Failover:
     def _probe_all(self, client: Client, outcomes: _Outcomes) -> int:
         """Start a probe of each known server, and return their number. HTTPS is never given up."""
         schemes = ("https:", client.endpoint.partition("//")[0])
-        others = (endpoint for endpoint in self._servers if endpoint.startswith(schemes))
+        servers = self._servers if self._probed else self._remembered.servers
+        others = (endpoint for endpoint in servers if endpoint.startswith(schemes))
         endpoints = dict.fromkeys((self._endpoint or client.endpoint, client.endpoint, *others))
         started = 0
         for endpoint in endpoints:
@@ -279,13 +291,14 @@ class _Failover:
             return False
         known = self._probed
         if known is None:
-            return True
+            return self._remembered.history in ("", outcome.history)
         return outcome.history == known.history and outcome.term >= known.term
 
     def _learn(self, server: Client, probed: Probed) -> None:
         """Send further requests to ``server``, which has answered a probe."""
         self._endpoint = server.endpoint
         self._servers = probed.servers or self._servers
+        known_servers.save(self._first, Known(probed.history, self._servers))
         # Without a leader, the term may be that of an election whose winner is still to come.
         self._probed = probed if probed.has_leader else probed._replace(term=min(probed.term, 0))
 
