@@ -1,6 +1,6 @@
 """Writes that are repeated with an idempotency key."""
 
-from proof.mutants.faults import CHANGES, RECEIPTS, ROUTE
+from proof.mutants.faults import CHANGES, HOLDING, KEYED_CALLS, RECEIPTS, ROUTE
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (
@@ -20,7 +20,7 @@ MUTANTS = (
         "pending-receipt-ignored",
         "A repetition waits for a first attempt that is still being replicated.",
         (
-            Edit(CHANGES, "self._keys[caller.uid, once.slot]", "self._keys[once]"),
+            Edit(KEYED_CALLS, "self._keys[caller.uid, once.slot]", "self._keys[once]"),
             Edit(
                 RECEIPTS,
                 "_find(call.reader, call.author.uid,",
@@ -44,7 +44,7 @@ MUTANTS = (
     Mutant(
         "lost-write-not-repeated",
         "A forwarded write ends as unknown only if no leader appears in time.",
-        (Edit(ROUTE, "REPEATS_MAX = 2", "REPEATS_MAX = 0"),),
+        (Edit(HOLDING, "REPEATS_MAX = 2", "REPEATS_MAX = 0"),),
         scenario="forwarded-through-a-failover",
     ),
     Mutant(
@@ -56,7 +56,7 @@ MUTANTS = (
     Mutant(
         "repetition-refused-by-a-former-leader",
         "Only a confirmed leader refuses a write that may have a receipt.",
-        (Edit(CHANGES, "and not database.leads(is_confirmed=True):", "and term < 0:"),),
+        (Edit(KEYED_CALLS, "and not database.leads(is_confirmed=True):", "and term < 0:"),),
         runs="tests/oned/api/test_idempotency_keys.py::test_a_deposed_leader_does_not_refuse",
     ),
 )

@@ -89,6 +89,9 @@ class Database:
             last_index=index,
         )
 
+    def leaderless_seconds(self) -> float:
+        return 0.0
+
     def serves(self) -> bool:
         return self.state.serving
 

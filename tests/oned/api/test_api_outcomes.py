@@ -21,6 +21,7 @@ from oned.base.errors import NotLeader, OutcomeUnknown
 from oned.model.calls.registry import Registry
 from oned.model.tables import attributes
 from oned.raft.types import Configuration, ServerId
+from oned.transactions import holding
 from tests.oned.api.conftest import ONEADMIN, Client, member  # type: ignore[import-not-found]
 
 pytestmark = pytest.mark.integration
@@ -165,7 +166,7 @@ async def test_a_call_that_is_never_answered_is_repeated_with_its_key_and_stays_
         assert "fail" not in text.lower()
         await asyncio.sleep(0.1)
         keys = [re.findall("idempotency-key: (.+)", head) for head in leader.headers]
-        assert [[keys[0][0]]] * (1 + route.REPEATS_MAX) == keys
+        assert [[keys[0][0]]] * (1 + holding.REPEATS_MAX) == keys
 
 
 async def test_a_leader_that_says_that_it_did_not_run_a_call_is_believed(database, config):

@@ -17,7 +17,7 @@ from oned.model.tables import levels
 from oned.model.tables.entry import Change
 from oned.raft.types import NO_SERVER, Configuration, Role, ServerId
 from oned.resources.accounts import receipts
-from oned.transactions import receipt_trimming
+from oned.transactions import keyed_calls
 from tests.oned.api.conftest import ONEADMIN, Database, member
 
 ALICE = "alice:a-long-secret"
@@ -92,6 +92,8 @@ async def test_each_call_of_a_multicall_has_a_key_of_its_own(server, database):
     body = xmlrpc.client.dumps(([call, call],), "system.multicall")
     assert await post(server, body, '"k"') == await post(server, body, '"k"')
     assert documents(database) == ["a", "a"]
+    assert await allocate(server, key="k#0") == (True, 2)
+    assert await allocate(server, key="k") == (True, 3)
 
 
 async def test_a_receipt_holds_no_secret(server, database, alice):
@@ -125,8 +127,8 @@ async def test_a_key_is_refused_until_all_servers_honour_it(server, database):
 
 async def test_receipts_are_bounded_in_number_and_age(server, database, clock, alice, monkeypatch):
     monkeypatch.setattr(receipts, "KEPT", 2)
-    monkeypatch.setattr(receipt_trimming, "ADDED_MAX", 1)
-    monkeypatch.setattr(receipt_trimming, "AGE_SECONDS", 0)
+    monkeypatch.setattr(keyed_calls, "ADDED_MAX", 1)
+    monkeypatch.setattr(keyed_calls, "AGE_SECONDS", 0)
     await allocate(server, key="hers", session=ALICE)
     dated = []
     for number in range(5):
@@ -137,7 +139,7 @@ async def test_receipts_are_bounded_in_number_and_age(server, database, clock, a
 
     async def left_after(seconds):
         clock[0] += seconds
-        await server.changes.receipts.trim()
+        await server.changes.keyed.trim()
         return [receipts.RECEIPTS.count(database, uid) for uid in (0, 2)]
 
     assert await left_after(receipts.PROTECTED_SECONDS - 10) == [10, 1]

@@ -14,7 +14,7 @@ from oned.api.leader import Leader
 from oned.api.services import Services
 from oned.api.steps.request import Envelope, Request
 from oned.api.steps.route import Routing
-from oned.model.calls.failures import Failure, Leaderless
+from oned.model.calls.failures import Failure
 from oned.raft.types import Configuration, ServerId
 from oned.resources.catalogue import all_methods
 from oned.transactions.fair_scheduling import Account, Work
@@ -73,11 +73,7 @@ async def call(servers, database, config, monkeypatch):
     async def forward(body):
         request = Request(method.name, method, "", (), Envelope(body, Work(Account())))
         async with asyncio.timeout(MAX_WAIT_SECONDS):
-            while True:
-                try:
-                    return await routing.forward(request, 2)
-                except Leaderless as reason:
-                    await routing.hold(request, reason)
+            return await routing.run(request, lambda call: routing.forward(call, 2))
 
     yield lambda body: asyncio.create_task(forward(body))
     await forwarder.close()

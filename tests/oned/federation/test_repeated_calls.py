@@ -6,6 +6,7 @@ from functools import partial
 import pytest
 
 from oned.federation import forwarding
+from oned.federation.master import WAIT_SECONDS
 from oned.model.federation import membership
 from oned.model.federation.messages import Forward
 from oned.resources.federation import promotion
@@ -87,6 +88,57 @@ async def test_a_call_that_changes_its_own_password_survives_a_lost_reply(world)
     uid = await add_user(slave, "alice")
     lose_one_reply(world)
     assert await slave("user.passwd", uid, "another-secret", session=ALICE) == uid
+
+
+@scenario
+async def test_a_clients_repetition_gets_its_answer_after_it_has_changed_the_password(world):
+    _, slave = await world.federate(2)
+    uid = await add_user(slave, "alice")
+    change = ("user.passwd", uid, "another-secret")
+    for _ in range(2):
+        assert await slave(*change, session=ALICE, key="k") == uid
+    for session, key in (("alice:a-guess", "k"), (ALICE, "other"), ("nobody:x", "k")):
+        assert (await slave.answer(*change, session=session, key=key)).kind == "refused"
+    world.isolate(slave)
+    assert (await slave.answer(*change, session=ALICE, key="k")).kind == "transient"
+
+
+@scenario
+async def test_a_weaker_session_does_not_get_the_token_of_a_repetition(world):
+    _, slave = await world.federate(2)
+    await add_user(slave, "alice")
+    login = partial(slave, "user.login", "alice", "", 600, -1, key="k")
+    token = await login(session=ALICE)
+    assert await login(session=ALICE) == token
+    with pytest.raises(Refused, match="only the login that sent it"):
+        await login(session=f"alice:{token}")
+
+
+async def freeze(master):
+    """Make the leader answer nothing any more, and wait until the slave's pull hangs there."""
+    master.federation.handle = lambda *_: asyncio.Future()
+    await asyncio.sleep(WAIT_SECONDS + 0.1)
+
+
+@scenario
+async def test_a_write_reaches_the_successor_of_the_masters_frozen_leader(world):
+    master, slave = await world.federate(2)
+    await freeze(master)
+    asyncio.get_running_loop().call_later(1, master.fail_over)
+    answer = await slave.answer("group.allocate", "lab")
+    assert (b"<boolean>1" in answer, slave.names("group_pool")[2:]) == (True, ["lab"])
+
+
+@scenario
+async def test_a_write_ends_in_time_if_the_master_never_answers_it(world):
+    master, slave = await world.federate(2)
+    handle = master.federation.handle
+    master.federation.handle = lambda zone, request: (
+        asyncio.Future() if isinstance(request, Forward) else handle(zone, request)
+    )
+    started = world.sources.now()
+    assert (await slave.answer("group.allocate", "lab")).kind == "unknown"
+    assert world.sources.now() - started < forwarding.REPEAT_SECONDS + 1
 
 
 @scenario

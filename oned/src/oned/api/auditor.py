@@ -110,7 +110,7 @@ class Auditor:
             ("store audit notes", self.store_notes, STORE_SECONDS),
             ("report gaps in the audit trail", self.report_gaps, STORE_SECONDS),
             ("trim the audit trail", self.trim, TRIM_SECONDS),
-            ("drop old receipts", self._changes.receipts.trim, TRIM_SECONDS),
+            ("drop old receipts", self._changes.keyed.trim, TRIM_SECONDS),
         ):
             self._tasks.repeat(name, partial(_tolerate_outage, work), seconds, aligned=True)
 

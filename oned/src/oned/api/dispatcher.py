@@ -19,13 +19,11 @@ from oned.api.steps.execute import Execution
 from oned.api.steps.request import Envelope, Request, Response, SystemRequest
 from oned.api.steps.route import Routing
 from oned.api.steps.system import SystemMethods
-from oned.base.errors import NotLeader, OutcomeUnknown
 from oned.model.access.callers import Caller
 from oned.model.calls.failures import Code, Failure, FailureKind, Leaderless
 from oned.model.calls.registry import Registry, Where
 from oned.model.calls.values import Fault
 from oned.transactions.changes import Changes
-from oned.transactions.effects import PassToNewLeader
 
 _UNWATCHED = nullcontext()
 _UNCHECKED = "unchecked sessions"
@@ -58,33 +56,31 @@ class Dispatcher:
         """
         started = self._now()
         request = None
-        caller = None
         try:
             request = await parse.whole(envelope, self._registry)
             if isinstance(request, SystemRequest):  # It has no session, and runs on any server.
                 return self._answering.success(request, self._system.execute(request), started)
-
-            while True:
-                tables = Tables.UNASKED
-                try:
-                    try:
-                        caller, tables = await self._authentication.authenticate(request)
-                        self._in_progress.add(caller)
-                        try:
-                            if request.method.writes and tables is Tables.LEADING:
-                                response = await self._execution.execute(request, caller)
-                            else:
-                                response = await self._pass_on_or_execute(request, caller, tables)
-                        finally:
-                            self._in_progress.remove(caller)
-                    except Failure as failure:
-                        response = await self._recover(request, failure, tables)
-                    break
-                except (Leaderless, NotLeader, OutcomeUnknown, PassToNewLeader) as reason:
-                    await self._routing.hold(request, reason)
+            response = await self._routing.run(request, self._attempt)
         except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 - the root of a call
+            caller = request.caller if isinstance(request, Request) else None
             return self._answering.error(request, error, started, caller)
         return self._answering.success(request, response, started)
+
+    async def _attempt(self, request: Request) -> Response:
+        """Authenticate, route and execute a call once, and return its response."""
+        tables = Tables.UNASKED
+        try:
+            caller, tables = await self._authentication.authenticate(request)
+            request.caller = caller
+            self._in_progress.add(caller)
+            try:
+                if request.method.writes and tables is Tables.LEADING:
+                    return await self._execution.execute(request, caller)
+                return await self._pass_on_or_execute(request, caller, tables)
+            finally:
+                self._in_progress.remove(caller)
+        except Failure as failure:
+            return await self._recover(request, failure, tables)
 
     async def _pass_on_or_execute(
         self, request: Request, caller: Caller, tables: Tables
@@ -105,7 +101,8 @@ class Dispatcher:
         if isinstance(failure, LacksKey) and self._routing.may_forward_unchecked(request):
             return await self._routing.forward(request, _UNCHECKED)
         if failure.code is Code.AUTHENTICATION and request.key:
-            if (response := self._execution.answer_after_logout(request)) is not None:
+            response = await self._execution.answer_after_logout(request, failure)
+            if response is not None:
                 return response
         if request.method.where is Where.ANYWHERE:
             tables.qualify(failure)

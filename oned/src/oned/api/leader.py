@@ -66,11 +66,14 @@ class Leader:
                     return True
         return False
 
-    def hold_until(self) -> float:
+    def hold_until(self, *, is_lost: bool) -> float:
         """Return the deadline for a call that begins to wait for a leader now.
 
-        The calls of one outage share it, so that a zone without a quorum soon refuses at once.
+        The calls of one outage share it, so that a zone without a quorum soon refuses at once. If
+        an attempt ``is_lost``, the time counts for which it has already waited without a leader.
         """
+        if is_lost:
+            return self._now() + constants.HOLD_SECONDS - self._database.leaderless_seconds()
         status = self._database.status()
         if self._database.leads() or self.followed():
             return self._now() + constants.HOLD_SECONDS
@@ -107,17 +110,28 @@ class Leader:
             (Cause.NOT_RUN, Cause.UNAVAILABLE) if procedure.is_idempotent else (Cause.NOT_RUN,)
         )
         while True:
-            attempt = self._call_once(procedure, request, uid, address)
             try:
-                if procedure.is_idempotent and (leader := self.followed()):
-                    return await background.first(attempt, self._fail_when_replaced(leader))
-                return await attempt
+                return await self.attempt(procedure, request, uid=uid, address=address)
             except PeerFailure as failure:
                 deadline = deadline or self._now() + _WAIT_SECONDS
                 is_late = self._now() >= deadline + self._database.status().disk_delay
                 if failure.cause not in retried or is_late:
                     raise
             await asyncio.sleep(_POLL_SECONDS)
+
+    async def attempt[Request, Reply](
+        self,
+        procedure: Procedure[Request, Reply],
+        request: Request,
+        *,
+        uid: int | None,
+        address: str,
+    ) -> Reply:
+        """Do what ``call`` does, but only once."""
+        attempt = self._call_once(procedure, request, uid, address)
+        if procedure.is_idempotent and (leader := self.followed()):
+            return await background.first(attempt, self._fail_when_replaced(leader))
+        return await attempt
 
     async def _fail_when_replaced(self, leader: Member) -> NoReturn:
         """Wait until another server leads instead of ``leader``, and raise ``PeerFailure``."""

@@ -74,7 +74,9 @@ class Federation:
         self._tasks = Tasks(changes.services.sources.now)
         self._is_leading = False
         self._running_for = ALONE
-        changes.forward = Forwarding(peers, self._master, self._slave).forward
+        forwarding = Forwarding(peers, self._master, self._slave)
+        changes.forward = forwarding.forward
+        changes.keyed.recall = forwarding.recall
         changes.federation_changed = self.changed
 
     def leading(self, _term: Term) -> None:

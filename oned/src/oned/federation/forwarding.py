@@ -8,9 +8,9 @@ revokes access, this zone stores it as a denial, which takes effect here and is 
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, override
 
 from oned.base.errors import NotLeader, OutcomeUnknown, ProposalError
 from oned.federation.denials import Denials
@@ -21,6 +21,7 @@ from oned.model import activation
 from oned.model.access.callers import Caller
 from oned.model.calls.call import Call
 from oned.model.calls.failures import (
+    UNAUTHENTICATED,
     Code,
     Failure,
     FailureKind,
@@ -35,9 +36,18 @@ from oned.model.calls.replies import received
 from oned.model.calls.values import Warned, with_warnings
 from oned.model.federation import log, membership
 from oned.model.federation.membership import Epoch
-from oned.model.federation.messages import Done, Failed, Forward, LinkError, OtherEpoch, Reply
+from oned.model.federation.messages import (
+    Done,
+    Failed,
+    Forward,
+    LinkError,
+    OtherEpoch,
+    Recall,
+    Reply,
+)
 from oned.resources.accounts import receipts, revocations
 from oned.resources.federation import denials, secrets, status
+from oned.transactions.holding import HeldCall, Holder
 from oned.transactions.keyed_semaphores import KeyedSemaphores
 
 CONTACT_SECONDS = 1.0
@@ -57,11 +67,11 @@ ELECTION_SECONDS = 3.0
 """How long after its last contact the master is expected back. Later calls fail at once."""
 
 REPEAT_SECONDS = 8.0
-"""How long after its start a call that may have run is still repeated. A follower waits for 10."""
-REPEATS_MAX = 2
-"""How often a call that may have run is sent again. It may be what makes the leaders fail."""
+"""How long after its start a call that may have run is given up. A follower waits for 10."""
 
 _ATTEMPTS = 3
+_RECALLS_MAX = 8
+_LAST_CHANCE_SECONDS = 1.0
 _AGAIN_SECONDS = 0.1
 _LATE = "The master zone has made the change, but this zone does not show it yet."
 _MISSING = (Code.NO_EXISTS, Code.RPC_API)
@@ -72,24 +82,29 @@ class _Unreachable(Failure):
     """The call has not reached the master."""
 
 
-@dataclass(slots=True)
-class _Sending:
-    """What the attempts of one call share.
+class _Sending(HeldCall):
+    """A call on its way to the master.
 
     Attributes:
+        session: see ``Forward``.
         epoch: that of the latest attempt.
-        is_bound: an attempt may have run, and only that epoch's master would have the receipt.
+        unknown: the failure of the latest lost attempt.
         refusal: the latest failure with which the master has answered.
     """
 
     key: str
+    session: str
+    started: float
     epoch: Epoch | None = None
-    is_bound: bool = False
+    unknown: Failure | None = None
     refusal: Failure | None = None
 
     def go_to(self, epoch: Epoch | None) -> None:
-        """Note the next attempt's epoch, or None for this zone. Refuse if it could run twice."""
-        if self.is_bound and epoch != self.epoch:
+        """Note the next attempt's epoch, or None for this zone. Refuse if it could run twice.
+
+        Only the master of a lost attempt would have its receipt.
+        """
+        if self.lost and epoch != self.epoch:
             raise Failure(Code.INTERNAL, "The master has changed")
         self.epoch = epoch
 
@@ -110,6 +125,43 @@ class _MasterDisabled(Failure):
         )
 
 
+class _Holding(Holder[_Sending]):
+    """Repeats a call while the master may be electing a leader."""
+
+    INTERRUPTIONS = (Failure,)
+
+    def __init__(self, slave: Slave, now: Callable[[], float]) -> None:
+        self._slave = slave
+        self._now = now
+
+    @override
+    def _judge(self, call: _Sending, reason: Exception) -> Failure:
+        assert isinstance(reason, Failure)
+        if reason.kind is FailureKind.UNKNOWN:
+            call.unknown = reason
+        elif reason.kind is FailureKind.REFUSED or not (call.lost or type(reason) is _Unreachable):
+            raise reason
+        return reason
+
+    @override
+    def _is_repeatable(self, call: _Sending) -> bool:
+        return _has_receipts(call.epoch)
+
+    @override
+    def _deadline(self, call: _Sending) -> float:
+        if call.lost:
+            return call.started + REPEAT_SECONDS
+        since = self._slave.failed_since if self._slave.error else self._now()
+        return call.deadline or since + ELECTION_SECONDS
+
+    @override
+    async def _wait(self, call: _Sending) -> bool:
+        if self._now() + _AGAIN_SECONDS >= call.deadline:
+            return False
+        await asyncio.sleep(_AGAIN_SECONDS)
+        return True
+
+
 class Forwarding:
     def __init__(self, peers: Peers, master: Master, slave: Slave) -> None:
         self._peers = peers
@@ -117,7 +169,9 @@ class Forwarding:
         self._master = master
         self._slave = slave
         self._denials = Denials(peers, slave)
+        self._holding = _Holding(slave, peers.services.sources.now)
         self._places = asyncio.Semaphore(CALLS_MAX)
+        self._recalls = asyncio.Semaphore(_RECALLS_MAX)
         self._by_user = KeyedSemaphores(CALLS_EACH)
 
     async def forward(
@@ -144,7 +198,39 @@ class Forwarding:
                 raise Failure(Code.ACTION, text, attribute=receipts.ATTRIBUTE)
         is_denial = denials.is_denial(method.name, arguments)
         forward = self._revoke if is_denial else self._hold
-        return await forward(method, arguments, authenticate, _Sending(key))
+        sending = _Sending(key, once.session_digest() if once else "", services.sources.now())
+        return await forward(method, arguments, authenticate, sending)
+
+    async def recall(
+        self, method: Method, arguments: list[Any], once: receipts.Once, uid: int
+    ) -> bytes | None:
+        """Return the master's first answer to a call whose session is invalid now, or None.
+
+        Any server of a slave may ask. An unknown user takes as long, so that no name is revealed.
+
+        Raises:
+            Failure: a transient one, if the master cannot tell whether the call has run.
+        """
+        own = self._services.membership
+        epoch = own.epoch
+        if not (epoch and own.is_slave and _has_receipts(epoch) and self._is_active()):
+            return None
+        request = Recall(
+            epoch=epoch,
+            method=method.name,
+            arguments=tuple(arguments),
+            uid=uid,
+            key=once.key,
+            session=once.session_digest(),
+        )
+        with suppress(TimeoutError, LinkError, Failure, ProposalError):
+            async with asyncio.timeout(ELECTION_SECONDS), self._recalls:
+                match await self._peers.call(epoch.master, request):
+                    case Done() as done:
+                        return with_warnings(done.response, done.warnings)
+                    case Failed(code=Code.NO_EXISTS):
+                        return None
+        raise transient(UNAUTHENTICATED, Code.AUTHENTICATION)
 
     async def _hold(
         self,
@@ -157,39 +243,24 @@ class Forwarding:
 
         A call that may have run is repeated only at the same master, which has its receipt.
         """
-        services = self._services
-        now = services.sources.now
-        started = now()
-        unknown = None
-        losses = 0
-        deadline = None
         caller = authenticate()
-        while True:
-            try:
-                # The first attempt may have ended the session. The master checks the user.
-                check = (lambda: caller) if unknown else authenticate
-                return await self._forward(method, arguments, check, sending)
-            except NotLeader:
-                if unknown:  # With a key of its sender, the next leader can repeat it.
-                    raise Leaderless(unknown) from None
+
+        async def attempt(call: _Sending) -> bytes | None:
+            # A lost attempt may have ended the session. The master checks the user.
+            check = (lambda: caller) if call.lost else authenticate
+            return await self._forward(method, arguments, check, call)
+
+        try:
+            return await self._holding.run(sending, attempt)
+        except NotLeader:
+            if sending.unknown:  # With a key of its sender, the next leader can repeat it.
+                raise Leaderless(sending.unknown) from None
+            raise
+        except Failure as failure:
+            is_final = failure is sending.refusal and failure.kind is FailureKind.REFUSED
+            if is_final and failure.code != Code.AUTHENTICATION:
                 raise
-            except Failure as failure:
-                if failure.kind is FailureKind.UNKNOWN:
-                    losses += 1
-                    if losses > REPEATS_MAX or not _has_receipts(sending.epoch):
-                        raise
-                    unknown, sending.is_bound = failure, True
-                    deadline = max(deadline or 0.0, started + REPEAT_SECONDS)
-                elif failure.kind is FailureKind.REFUSED:
-                    is_final = failure is sending.refusal and failure.code != Code.AUTHENTICATION
-                    raise (failure if is_final else unknown or failure) from None
-                elif not (unknown or isinstance(failure, _Unreachable)):
-                    raise
-                since = self._slave.failed_since if self._slave.error else now()
-                deadline = deadline or since + ELECTION_SECONDS
-                if now() >= deadline:
-                    raise unknown or failure from None
-            await asyncio.sleep(_AGAIN_SECONDS)
+            raise sending.unknown or failure from None
 
     async def _revoke(
         self,
@@ -211,7 +282,7 @@ class Forwarding:
             response = await self._forward(method, arguments, authenticate, sending, stamp)
         except Failure as failure:
             is_refused = failure.kind is FailureKind.REFUSED
-            if (is_refused and not isinstance(failure, _MasterDisabled)) or not self._may_deny():
+            if (is_refused and not isinstance(failure, _MasterDisabled)) or not self._is_active():
                 raise
             try:
                 return await changes.carry_out(local, arguments, authenticate(), authenticate)
@@ -221,16 +292,16 @@ class Forwarding:
                 if is_missing or failure.kind is FailureKind.UNKNOWN:
                     raise failure from None
                 raise
-        if response is None and not self._services.membership.writes_shared and self._may_deny():
+        if response is None and not self._services.membership.writes_shared and self._is_active():
             return await changes.carry_out(local, arguments, authenticate(), authenticate)
-        if isinstance(response, Warned) and _LATE in response.warnings and self._may_deny():
+        if isinstance(response, Warned) and _LATE in response.warnings and self._is_active():
             with suppress(Failure, ProposalError):
                 unnamed = replace(local, name="deny")  # The master's record runs the hooks.
                 await changes.carry_out(unnamed, arguments, authenticate(), authenticate)
                 return bytes(memoryview(response))
         return response
 
-    def _may_deny(self) -> bool:
+    def _is_active(self) -> bool:
         """Return True if this zone is active."""
         return self._services.phase is activation.Phase.ACTIVE
 
@@ -257,7 +328,7 @@ class Forwarding:
                 if epoch is None:
                     return None
                 await self._deliver_denials(epoch, method, arguments)
-                send = partial(self._send, epoch, method, arguments, key=sending.key)
+                send = partial(self._send, epoch, method, arguments, sending=sending)
                 try:
                     prepared = stamp or await self._prepare(method, arguments, authenticate)
                 except Failure as refusal:
@@ -402,7 +473,7 @@ class Forwarding:
         caller: Caller,
         prepared: str,
         *,
-        key: str,
+        sending: _Sending,
         is_inquiry: bool = False,
     ) -> Reply:
         """Send a call to the master once, with its secrets decrypted, and return the reply.
@@ -421,11 +492,14 @@ class Forwarding:
             caller=caller,
             secrets=self._peers.changes.read(secrets.in_texts, texts),
             prepared=prepared,
-            key=key if _has_receipts(epoch) else "",
+            key=sending.key if _has_receipts(epoch) else "",
+            session=sending.session if _has_receipts(epoch) else "",
             is_inquiry=is_inquiry,
         )
+        left = sending.started + REPEAT_SECONDS - self._services.sources.now()
+        seconds = min(ANSWER_SECONDS, max(round(left, 1), _LAST_CHANCE_SECONDS))
         try:
-            return await self._peers.call(epoch.master, request, ANSWER_SECONDS)
+            return await self._peers.call(epoch.master, request, seconds)
         except LinkError as error:
             if error.may_have_run and not is_inquiry:
                 raise lost(f"the master zone did not answer ({error})", writes=True) from None

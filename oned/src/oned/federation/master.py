@@ -7,7 +7,7 @@ snapshot. With a survey, a master that was restored from a backup asks for a sla
 
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import assert_never
+from typing import Never, assert_never
 
 from msgspec import Struct
 
@@ -42,6 +42,7 @@ from oned.model.federation.messages import (
     OtherEpoch,
     Probe,
     Pull,
+    Recall,
     Reply,
     Request,
     Survey,
@@ -161,7 +162,7 @@ class Master:
         await self._peers.observe(request.epoch, expelled)
         await self._peers.follow_protection(request)
         if self._services.membership.recovery and isinstance(
-            request, Pull | Forward | Cleanup | Adopt
+            request, Pull | Forward | Recall | Cleanup | Adopt
         ):
             raise shared.recovering(self._services.zone_id)
         await self._take_note(zone_id, request)
@@ -181,7 +182,7 @@ class Master:
         match request:
             case Pull():
                 return await self._pull(request)
-            case Forward():
+            case Forward() | Recall():
                 return await self._run(zone_id, request)
             case Adopt():
                 return await joins.decided(self._changes, adoption.adopt, zone_id, request)
@@ -281,13 +282,15 @@ class Master:
         await self._changes.decide(snapshot)
         return replies[-1]
 
-    async def _run(self, zone_id: int, request: Forward) -> Done:
+    async def _run(self, zone_id: int, request: Forward | Recall) -> Done:
         """Run an API call that a slave has forwarded, and return its response and log position."""
+        if isinstance(request, Recall):
+            return self._recall(request)
         services = self._services
         method = self._method(request.method)
         services.check_level(method)
         arguments = method.bind(request.arguments)
-        once = Once(request.key, method.name, arguments) if request.key else None
+        once = Once(request.key, method.name, arguments, request.session) if request.key else None
         if method.prepare:
             method = replace(method, handler=partial(method.handler, prepared=request.prepared))
         reseal = self._changes.read(secrets.resealing, request.secrets)
@@ -308,10 +311,23 @@ class Master:
             method, arguments = Method.internal("inquire", _no_receipt), []
         call = method, arguments, authenticate(), authenticate
         changes = self._changes
-        response = await (changes.carry_out_once(*call, once) if once else changes.carry_out(*call))
+        response = await (
+            changes.keyed.carry_out(*call, once) if once else changes.carry_out(*call)
+        )
+        return self._done(request, response)
+
+    def _recall(self, request: Recall) -> Done:
+        """Return the first answer to a call that has ended its session, or raise ``Failure``."""
+        method = self._method(request.method)
+        once = Once(request.key, method.name, method.bind(request.arguments), request.session)
+        response = self._changes.keyed.after_logout(once, request.uid)
+        return self._done(request, _no_receipt() if response is None else response)
+
+    def _done(self, request: Request, response: bytes) -> Done:
+        """Build the reply with a call's response, and the position of the log that has it."""
         return Done(
             epoch=request.epoch,
-            head=status.sequence(services.database.reader),
+            head=status.sequence(self._services.database.reader),
             response=bytes(memoryview(response)),
             warnings=tuple(response.warnings) if isinstance(response, Warned) else (),
         )
@@ -324,6 +340,6 @@ class Master:
         return method
 
 
-def _no_receipt(_call: Call) -> str:
+def _no_receipt(_call: Call | None = None) -> Never:
     """Fail an inquiry. A receipt would have ended it before this handler."""
     raise Failure(Code.NO_EXISTS, "The call has no receipt")

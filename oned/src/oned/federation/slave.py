@@ -13,7 +13,14 @@ from oned.federation.peers import Peers
 from oned.fitness.clocks import is_future
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.federation import membership
-from oned.model.federation.messages import Batch, Failed, OtherEpoch, Pull, UnknownCursor
+from oned.model.federation.messages import (
+    CALL_SECONDS,
+    Batch,
+    Failed,
+    OtherEpoch,
+    Pull,
+    UnknownCursor,
+)
 from oned.resources.federation import copying, imported, owners, promotion
 
 RETRY_SECONDS = (0.05, 2.0)
@@ -135,7 +142,9 @@ class Slave:
             level=membership.supported(reader),
             owners=owners.highest(reader) if asked.scan and not is_new else None,
         )
-        match await self._peers.call(asked.epoch.master, request):
+        # A frozen leader must not hide its successor for long. A large batch gets another pull.
+        seconds = _SILENCE_SECONDS if may_wait else CALL_SECONDS
+        match await self._peers.call(asked.epoch.master, request, seconds):
             case Batch() as batch:
                 self.master_head = batch.head
                 self.heard_at = self._services.sources.now()

@@ -81,6 +81,10 @@ class Leaderless:
                 **({"lost_database": ",".join(sorted(reach.emptied))} if reach.emptied else {}),
             )
 
+    def seconds(self, now: float) -> float:
+        """Return for how long there has been no leader, or 0."""
+        return 0.0 if self._since is None else now - self._since
+
     def _reach(self) -> Reach:
         """Return which voters are connected, which are not, and which have lost their database."""
         links = self._connections.greeted()

@@ -120,6 +120,7 @@ class Node:
         self._reads = PendingReads()
         store = self._replica.store
         self._mirror = store.mirror and MirrorWait(store.mirror, lambda: store.state.applied)
+        self._leaderless = Leaderless(self._replica, self._connections, self.settings.name)
         self.roles = RoleChanges(
             self._replica,
             self._status,
@@ -128,7 +129,7 @@ class Node:
             proposals=self._proposals,
             reads=self._reads,
             successor=self.fitness.successor,
-            leaderless=Leaderless(self._replica, self._connections, self.settings.name),
+            leaderless=self._leaderless,
             observers=self.observers,
             metrics=self._metrics,
         )
@@ -367,6 +368,10 @@ class Node:
     def is_stalled(self) -> bool:
         """Return True if this server leads, but has completed no change for too long."""
         return self._status.is_stalled
+
+    def leaderless_seconds(self) -> float:
+        """Return for how long this server has known no leader; 0 if it knows one."""
+        return self._leaderless.seconds(self._now())
 
     def serves(self) -> bool:
         """Return True if this server may answer calls from its tables."""

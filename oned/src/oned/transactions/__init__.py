@@ -8,6 +8,7 @@ or has failed. A decision that reads a row with a pending change is abandoned, a
 Begin reading at ``changes``.
 
 changes           the write path
+keyed_calls       runs a write with an idempotency key at most once; ``holding`` repeats a call
 readers           the tables as a decision sees them; ``row_locks`` queues conflicting decisions
 reservations      reserves memory for large changes from a ``budget``, which ``shares`` divides
                   among users and groups; ``throttle`` limits the rate of large changes

@@ -41,7 +41,7 @@ from oned.model.tables.entry import Change
 from oned.model.tables.orders import Target
 from oned.model.tables.rows import Key
 from oned.raft.types import Term
-from oned.resources.accounts.receipts import AlreadyDone, Once
+from oned.resources.accounts.receipts import Once
 from oned.resources.federation import shared
 from oned.resources.hooks import shared_calls
 from oned.resources.hooks.call_events import CallEvent, Request
@@ -51,10 +51,9 @@ from oned.resources.zone.standby.following import apply_archived
 from oned.transactions import audit, templates
 from oned.transactions.effects import Effects
 from oned.transactions.fair_scheduling import pause
-from oned.transactions.keyed_semaphores import KeyedSemaphores
+from oned.transactions.keyed_calls import KeyedCalls
 from oned.transactions.outbox import Outbox
 from oned.transactions.readers import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
-from oned.transactions.receipt_trimming import ReceiptTrimmer
 from oned.transactions.reservations import CHANGE_MAX, Hold, WriteBudget, change_limit
 from oned.transactions.row_locks import NO_TICKET, Pending
 from oned.transactions.services import TransactionServices, ZoneState
@@ -144,8 +143,7 @@ class Changes:
         self.loses_writes: Callable[[], bool] = lambda: False
         self.outbox = Outbox(services)
         self.effects = Effects(services.database, services.sources.now)
-        self.receipts = ReceiptTrimmer(services, self.decide)
-        self._keys = KeyedSemaphores(1)
+        self.keyed = KeyedCalls(services, self.carry_out, self.decide)
         self._pending = Pending()
         self._write_budget = WriteBudget()
         rate = services.config.xmlrpc.bulk_write_rate * 1024
@@ -179,39 +177,6 @@ class Changes:
             Method.internal(decision.__name__, handler), [], SERVER, lambda: SERVER
         )
 
-    async def carry_out_once(
-        self,
-        method: Method,
-        arguments: list[Any],
-        caller: Caller,
-        authenticate: Callable[[], Caller],
-        once: Once,
-    ) -> bytes:
-        """Do what ``carry_out`` does, or return the answer of an earlier call with the same key.
-
-        If that call is still in progress, this one waits for it. A refusal needs a confirmed
-        leader, because a deposed one may lack the receipt.
-        """
-        database = self.services.database
-        self.receipts.added[caller.uid] += 1
-        async with self._keys[caller.uid, once.slot]:
-            term = database.term
-            try:
-                return await self.carry_out(method, arguments, caller, authenticate, once)
-            except AlreadyDone as done:
-                return self.repeat(done)
-            except Failure as failure:
-                if failure.kind is FailureKind.REFUSED and not database.leads(is_confirmed=True):
-                    await database.read_barrier()
-                    if database.term != term:
-                        raise NotLeader("leadership was lost before the refusal") from None
-                raise
-
-    def repeat(self, done: AlreadyDone) -> bytes:
-        """Encode the answer that a receipt holds."""
-        response = self.services.encode(done.answer)
-        return with_warnings(response, done.warnings) if done.warnings else response
-
     async def carry_out(
         self,
         method: Method,
@@ -231,7 +196,7 @@ class Changes:
             arguments: its parameters. Templates among them are replaced by their parsed form.
             caller: the authenticated user.
             authenticate: checks the session again after each wait.
-            once: given by ``carry_out_once``.
+            once: given by ``KeyedCalls.carry_out``.
 
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.

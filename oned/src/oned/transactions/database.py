@@ -30,6 +30,10 @@ class ReplicatedDatabase(Protocol):
         """Return ``status().is_stalled``, without building the whole status for each write."""
         ...
 
+    def leaderless_seconds(self) -> float:
+        """Return for how long this server has known no leader; 0 if it knows one."""
+        ...
+
     def serves(self) -> bool:
         """Return True if this server is ready for calls. Cheaper than ``status().serving``."""
         ...

@@ -21,7 +21,7 @@ from oned.api.xmlrpc import write_success
 from oned.model.access.callers import Caller
 from oned.model.accounts import users
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Failure, action_error, zone_disabled
+from oned.model.calls.failures import Failure, FailureKind, action_error, zone_disabled
 from oned.model.calls.registry import Method
 from oned.model.common.lists import Listing, Stream
 from oned.resources.accounts import receipts
@@ -67,7 +67,7 @@ class Execution:
                 once = _once(request, arguments)
                 if request.parts:
                     method = shown_parts.only_for(method, request.parts)
-                return self._changes.carry_out_once(method, arguments, caller, check_session, once)
+                return self._changes.keyed.carry_out(method, arguments, caller, check_session, once)
             return self._changes.carry_out(method, arguments, caller, check_session)
         if not method.when_disabled and services.zone_disabled:
             raise zone_disabled()
@@ -86,19 +86,27 @@ class Execution:
                     " as a server without one_key shows it. Read the object from the leader"
                 )
 
-    def answer_after_logout(self, request: Request) -> bytes | None:
-        """Return the first answer to a repeated write that has ended its own session, or None."""
-        once = _once(request, request.method.bind(request.parameters))
+    async def answer_after_logout(self, request: Request, failure: Failure) -> bytes | None:
+        """Return the first answer to a repeated write that has ended its own session, or None.
+
+        ``failure`` is that of the login. A slave zone asks its master only after a refusal, so that
+        the limits on wrong passwords apply.
+
+        Raises:
+            Failure: a transient one, if the master cannot tell.
+        """
+        keyed = self._changes.keyed
+        method = request.method
+        once = _once(request, arguments := method.bind(request.parameters))
         session = request.session or ""
-
-        def look_up(call: Call) -> receipts.AlreadyDone | None:
-            named = Ticket.parse(session) or users.by_name(call.reader, session.partition(":")[0])
-            if named is None:
-                return None
-            return once.after_logout(call, named.uid if isinstance(named, Ticket) else named.oid)
-
-        done = self._changes.read(look_up)
-        return None if done is None else self._changes.repeat(done)
+        reader = self._services.database.reader
+        named = Ticket.parse(session) or users.by_name(reader, session.partition(":")[0])
+        uid = -1 if named is None else named.uid if isinstance(named, Ticket) else named.oid
+        response = keyed.after_logout(once, uid)
+        if response is None and failure.kind is FailureKind.REFUSED:
+            if method.at_master and keyed.recall:
+                return await keyed.recall(method, arguments, once, uid)
+        return response
 
     async def _read(self, request: Request, arguments: list[Any], call: Call) -> Response:
         """Run a read method, and return its encoded response, or a stream if the answer is long.

@@ -1,5 +1,6 @@
 """Step 1 of an XML-RPC call: parses the request body, and looks up its method."""
 
+import hashlib
 import re
 
 from oned.api import shown_parts, xmlrpc
@@ -16,8 +17,7 @@ _WITH_RECEIPT = re.compile(
     rf"(ticket[.0-9a-f-]+)/({receipts.KEY})(?:/({shown_parts.FINGERPRINT}))?"
 )
 
-_KEY = re.compile(rf'("?)(?!")([ -~]{{1,{receipts.KEY_LENGTH_MAX}}}?(?:#[0-9]+)?)\1(#[0-9]+)?')
-"""A call of a multicall has its position appended."""
+_KEY = re.compile(rf'("?)(?!")([ -~]{{1,{receipts.KEY_LENGTH_MAX}}})\1')
 
 
 async def whole(envelope: Envelope, registry: Registry) -> Request | SystemRequest:
@@ -65,15 +65,22 @@ def _request(call: xmlrpc.MethodCall, method: Method, envelope: Envelope) -> Req
     session = values[0] if values and isinstance(values[0], str) else None
     if session and (match := _WITH_RECEIPT.fullmatch(session)):
         return Request(call.name, method, match[1], values[1:], envelope, match[2], match[3] or "")
-    key = _key(envelope.key) if envelope.key is not None and method.writes else ""
+    key = (
+        _key(envelope.key, envelope.position) if envelope.key is not None and method.writes else ""
+    )
     return Request(call.name, method, session, values[1:], envelope, key)
 
 
-def _key(header: str) -> str:
-    """Return the key in an ``Idempotency-Key`` header, with or without quotes."""
+def _key(header: str, position: int | None) -> str:
+    """Return the key in an ``Idempotency-Key`` header, with or without quotes.
+
+    The call at a ``position`` of a multicall gets a hash, which no client's own key equals.
+    """
     if not (match := _KEY.fullmatch(header)):
         raise Fault(
             FaultCode.REFUSED,
             f"An {receipts.HEADER} has 1 to {receipts.KEY_LENGTH_MAX} printable ASCII characters",
         )
-    return match[2] + (match[3] or "")
+    if position is None:
+        return match[2]
+    return hashlib.sha256(f"{match[2]}\n{position}".encode()).hexdigest()

@@ -3,10 +3,12 @@
 from msgspec import Struct
 
 from oned.api.long_answers import Streamed
+from oned.model.access.callers import Caller
 from oned.model.calls.registry import Method, Where
 from oned.model.calls.values import Fault, Value
 from oned.net.disconnects import Connection
 from oned.transactions.fair_scheduling import Work
+from oned.transactions.holding import HeldCall
 
 
 class Envelope(Struct, frozen=True):
@@ -23,6 +25,7 @@ class Envelope(Struct, frozen=True):
         is_chunked: a streamed response uses chunked encoding, which HTTP/1.0 lacks.
         is_vouched: it has the signature of a server, which has authenticated and forwarded it.
         key: its ``Idempotency-Key`` header, if it has one.
+        position: its index in a multicall, which all share the ``key``; else None.
         term: the only one in which it may run, or 0. Its sender then does the holding.
     """
 
@@ -36,10 +39,11 @@ class Envelope(Struct, frozen=True):
     is_chunked: bool = True
     is_vouched: bool = False
     key: str | None = None
+    position: int | None = None
     term: int = 0
 
 
-class Request(Struct):
+class Request(HeldCall):
     """A parsed call of a ``one.*`` method.
 
     Attributes:
@@ -48,9 +52,8 @@ class Request(Struct):
         parameters: the others.
         key: a write's idempotency key, or "". A server that forwards it may give it one.
         parts: the fingerprint that the parts named by a console's call must have, or "".
-        deadline: until when it is held for a leader; 0 before it first had to wait.
-        lost: how often it was sent to a leader that may have run it, and did not answer.
-        lost_in: the term in which the last such attempt was forwarded, or 0.
+        caller: its user, once an attempt has authenticated it.
+        lost_in: the term in which its last lost attempt was forwarded, or 0.
         sent_in: the same for the current attempt.
     """
 
@@ -61,8 +64,7 @@ class Request(Struct):
     envelope: Envelope
     key: str = ""
     parts: str = ""
-    deadline: float = 0.0
-    lost: int = 0
+    caller: Caller | None = None
     lost_in: int = 0
     sent_in: int = 0
 

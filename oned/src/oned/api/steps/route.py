@@ -7,6 +7,7 @@ leader that wakes up from passing its stale attempt on.
 
 import math
 from contextlib import nullcontext, suppress
+from typing import override
 
 from oned.api import xmlrpc
 from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, TERM_HEADER, Forwarder
@@ -14,8 +15,7 @@ from oned.api.freshness import Tables
 from oned.api.leader import AGAIN_SECONDS, Leader
 from oned.api.services import Services
 from oned.api.steps.request import Request
-from oned.base import constants
-from oned.base.errors import NotLeader, OutcomeUnknown
+from oned.base.errors import NotLeader, OutcomeUnknown, ProposalError
 from oned.fitness import problem_list
 from oned.fitness.impairments import DATABASE
 from oned.fitness.overview import Overview
@@ -34,13 +34,11 @@ from oned.model.calls.replies import FailedReply
 from oned.raft.types import RaftStatus, Role
 from oned.resources.accounts import receipts
 from oned.transactions.effects import PassToNewLeader
+from oned.transactions.holding import Holder
 from oned.transactions.readers import Current
 
 SUCCESSOR_TIMEOUT_SECONDS = 3.0
 """How long a former leader holds a forwarded call. After that its sender holds it."""
-
-REPEATS_MAX = 2
-"""How often a call that may have run is sent again. It may be what makes the leaders fail."""
 
 AFTER_TROUBLE_SECONDS = 10.0
 """How long the leader's reads may still run here after the disks have recovered: an election."""
@@ -48,11 +46,11 @@ AFTER_TROUBLE_SECONDS = 10.0
 _STEP_DOWN_SECONDS = 0.5
 """How long a leader that has answered "outcome unknown" may take to be replaced."""
 
-type Interruption = Leaderless | NotLeader | OutcomeUnknown | PassToNewLeader
 
-
-class Routing:
+class Routing(Holder[Request]):
     """Forwards and holds calls. Its methods return the leader's response unchanged."""
+
+    INTERRUPTIONS = (Leaderless, NotLeader, OutcomeUnknown, PassToNewLeader)
 
     def __init__(self, services: Services, leader: Leader, forwarder: Forwarder) -> None:
         self._services = services
@@ -193,56 +191,57 @@ class Routing:
             if self._leader.reign() != reign:
                 raise Leaderless(failures.lost("leadership was lost", writes=True))
 
-    async def hold(self, request: Request, reason: Interruption) -> None:
-        """Wait until there is a leader that is worth another attempt at an interrupted call.
+    @override
+    def _judge(self, call: Request, reason: Exception) -> Failure:
+        """Return what the client is told if ``reason`` ends its call.
 
         Raises:
-            Failure: no leader has appeared in time, the client has left, or a repetition could do
-                harm. A call that used much CPU time may have cost this server its leadership. That
-                rule does not apply after a deliberate transfer, because every call seems expensive
-                on a CPU-starved server.
+            Failure: the call's sender holds it. Or the call used so much CPU time that it may have
+                cost this server its leadership. That rule does not apply after a deliberate
+                transfer, because every call seems expensive on a CPU-starved server.
         """
-        envelope = request.envelope
+        envelope = call.envelope
         failure = _as_failure(reason)
         is_deposed = isinstance(reason, NotLeader) and not self._database.hands_over()
         if is_deposed and envelope.work.seconds > self._heavy_seconds:
             raise internal_error(failures.TOO_HEAVY) from None
         if failure.kind is FailureKind.UNKNOWN:
-            request.lost += 1
-            request.lost_in = request.sent_in
-            if request.lost > REPEATS_MAX or not self._is_repeatable(request):
-                raise failure from None
+            call.lost_in = call.sent_in
         status = self._database.status()
         if envelope.term and (status.term != envelope.term or status.role is Role.FOLLOWER):
             failure.attribute = f"/{TERM_HEADER}"
             raise failure from None
-        if not request.deadline:
-            request.deadline = self._deadline(request)
-        patience = 0.0 if request.sent_in not in (0, status.term) else AGAIN_SECONDS
-        request.sent_in = 0
-        if not await self._leader.wait(request.deadline, patience=patience) or _has_left(request):
-            raise failure from None
+        return failure
 
-    def _deadline(self, request: Request) -> float:
-        """Return the time until which a call is held that begins to wait now."""
-        if hops := request.envelope.hops:
+    @override
+    def _deadline(self, call: Request) -> float:
+        if call.deadline:
+            return call.deadline
+        if hops := call.envelope.hops:
             return self._now() + SUCCESSOR_TIMEOUT_SECONDS if hops < HOPS_MAX else -math.inf
-        return self._now() + constants.HOLD_SECONDS if request.lost else self._leader.hold_until()
+        return self._leader.hold_until(is_lost=bool(call.lost))
 
-    def _is_repeatable(self, request: Request) -> bool:
-        """Return True if the call takes effect at most once, however often it is sent."""
-        return not request.method.writes or (bool(request.key) and self._keeps_receipts(request))
+    @override
+    async def _wait(self, call: Request) -> bool:
+        """Wait for a leader. Return False if none has appeared in time, or the client has left."""
+        patience = 0.0 if call.sent_in not in (0, self._database.term) else AGAIN_SECONDS
+        call.sent_in = 0
+        return await self._leader.wait(call.deadline, patience=patience) and not _has_left(call)
+
+    @override
+    def _is_repeatable(self, call: Request) -> bool:
+        return not call.method.writes or (bool(call.key) and self._keeps_receipts(call))
 
     def _keeps_receipts(self, request: Request) -> bool:
         """Return True if every server that may run the write stores a receipt for its key."""
         return self._services.keeps_receipts(at_master=request.method.at_master)
 
 
-def _as_failure(reason: Interruption) -> Failure:
-    """Return what the client is told if ``reason`` ends its call."""
-    if isinstance(reason, PassToNewLeader):
-        return transient(failures.NO_LEADER)
-    return reason if isinstance(reason, Failure) else failures.from_proposal(reason)
+def _as_failure(reason: Exception) -> Failure:
+    """Convert one of ``Routing.INTERRUPTIONS`` into a failure."""
+    if isinstance(reason, ProposalError):
+        return failures.from_proposal(reason)
+    return reason if isinstance(reason, Failure) else transient(failures.NO_LEADER)
 
 
 def _has_left(request: Request) -> bool:

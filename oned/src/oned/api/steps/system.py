@@ -83,9 +83,7 @@ class _Multicall:
             return xmlrpc.write_fault(call)
         if self.system.is_stopping:
             return xmlrpc.write_fault(Fault(FaultCode.REFUSED, _STOPPING))
-        whole = self.request.envelope
-        key = whole.key and f"{whole.key}#{position}"
-        envelope = replace(whole, body=call, is_responding=True, key=key)
+        envelope = replace(self.request.envelope, body=call, is_responding=True, position=position)
         response = await self.system.dispatch(envelope)
         if isinstance(response, _Multicall):
             return xmlrpc.write_fault(Fault(FaultCode.REFUSED, _RECURSIVE))

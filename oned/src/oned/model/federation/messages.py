@@ -123,6 +123,7 @@ class Forward(_Message, frozen=True, kw_only=True):
     Attributes:
         prepared: the answer of the method's ``prepare``, if it has one.
         key: the call's idempotency key, from the federation's level ``SAFE_DEFAULTS`` on.
+        session: the ``Once.session_digest`` of a call whose sender has given it a key.
         is_inquiry: only answer from the key's receipt, and fail with NO_EXISTS if there is none.
     """
 
@@ -132,7 +133,21 @@ class Forward(_Message, frozen=True, kw_only=True):
     secrets: Secrets = {}
     prepared: str = ""
     key: str = ""
+    session: str = ""
     is_inquiry: bool = False
+
+
+class Recall(_Message, frozen=True, kw_only=True):
+    """Answer from the receipt of a ``Forward`` whose session the sender no longer accepts.
+
+    It fails with NO_EXISTS unless the user ``uid`` has a receipt for this very call and session.
+    """
+
+    method: str
+    arguments: tuple[str | int | bool | tuple[int, ...], ...]
+    uid: int
+    key: str
+    session: str
 
 
 class Cleanup(_Message, frozen=True, kw_only=True):
@@ -191,7 +206,7 @@ class Adopt(_Message, frozen=True, kw_only=True):
     secrets: Secrets = {}
 
 
-type Request = Survey | Probe | Pull | Forward | Cleanup | Deny | Adopt | Leave
+type Request = Survey | Probe | Pull | Forward | Recall | Cleanup | Deny | Adopt | Leave
 
 
 class Page(Struct, frozen=True):

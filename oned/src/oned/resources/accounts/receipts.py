@@ -161,6 +161,10 @@ class Once:
         self._call = _hash(repr((key, method, *arguments)))
         self._session = session
 
+    def session_digest(self) -> str:
+        """Return what a slave zone's master gets in place of the session."""
+        return _hash(f"{self.key}\n{self._session}").hex()
+
     def check(self, call: Call) -> None:
         """Raise ``AlreadyDone`` if the key has a receipt.
 

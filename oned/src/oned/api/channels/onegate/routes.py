@@ -9,6 +9,7 @@ import hmac
 import re
 from dataclasses import replace
 from http import HTTPStatus
+from typing import override
 
 import msgspec
 
@@ -18,6 +19,7 @@ from oned.api.channels.onegate.messages import UPDATE_VM, Reply, Request
 from oned.api.channels.onegate.views import Json, Views
 from oned.api.dispatcher import Dispatcher
 from oned.api.freshness import REMOVED, Tables
+from oned.api.leader import Leader
 from oned.api.logins.authenticator import LacksKey
 from oned.api.peer_calls import PeerFailure
 from oned.api.services import Services
@@ -27,7 +29,7 @@ from oned.model.accounts import denials
 from oned.model.audit import describing
 from oned.model.calls import failures
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Code, Failure
+from oned.model.calls.failures import Code, Failure, Leaderless
 from oned.model.calls.registry import Registry, integer
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.verbs import APPEND, REPLACE
@@ -35,6 +37,7 @@ from oned.resources.accounts import receipts
 from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.transactions.fair_scheduling import Work
+from oned.transactions.holding import HeldCall, Holder
 from oned.transactions.readers import Current
 
 _ID = re.compile("[0-9]{1,9}")
@@ -42,11 +45,48 @@ _REFUSED = describing.action("onegate", integer("vm_id"))
 _STATUS = {Code.AUTHORIZATION: 403, Code.NO_EXISTS: 404}
 
 
+class _Held(HeldCall):
+    """A guest's request. ``reign`` is the term and the leader when its last attempt began."""
+
+    is_repeatable: bool
+    reign: tuple[int, int] = (0, 0)
+
+
+class _Holding(Holder[_Held]):
+    """Holds a repeatable request, unless this server has led throughout its attempt."""
+
+    INTERRUPTIONS = (Leaderless, PeerFailure)
+
+    def __init__(self, services: Services, leader: Leader) -> None:
+        self._leads = services.database.leads
+        self._leader = leader
+
+    @override
+    def _judge(self, call: _Held, reason: Exception) -> Failure:
+        assert isinstance(reason, Failure)
+        if not call.is_repeatable or (self._leads() and self._leader.reign() == call.reign):
+            raise reason
+        return reason
+
+    @override
+    def _is_repeatable(self, call: _Held) -> bool:
+        return call.is_repeatable
+
+    @override
+    def _deadline(self, call: _Held) -> float:
+        return call.deadline or self._leader.hold_until(is_lost=bool(call.lost))
+
+    @override
+    async def _wait(self, call: _Held) -> bool:
+        return await self._leader.wait(call.deadline)
+
+
 class Routes:
     def __init__(self, services: Services, registry: Registry, dispatcher: Dispatcher) -> None:
         self._services = services
         self._registry = registry
         self._dispatcher = dispatcher
+        self._holding = _Holding(services, dispatcher.leader)
 
     async def answer(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
         """Catch up with the leader, and answer a guest's request. Expected errors become replies.
@@ -60,20 +100,22 @@ class Routes:
             if services.zone.value.level >= receipts.RECEIPTS.level:
                 key = receipts.dated(services.now(), services.sources.token(8))
                 request = msgspec.structs.replace(request, key=key)
-        deadline = None
-        while True:
-            reign = leader.reign()
+
+        async def attempt(call: _Held) -> Reply:
+            call.reign = leader.reign()
             reply = await self._attempt(request, work, may_forward=may_forward)
-            is_repeatable = may_forward and (request.key or request.method != "PUT")
-            if reply.status != HTTPStatus.SERVICE_UNAVAILABLE or not is_repeatable:
-                return reply
-            if services.database.leads() and leader.reign() == reign:
-                return reply
-            if not await leader.wait(deadline := deadline or leader.hold_until()):
-                return reply
+            if reply.status == HTTPStatus.SERVICE_UNAVAILABLE:
+                raise Leaderless(failures.transient(reply.text))
+            return reply
+
+        is_repeatable = may_forward and (bool(request.key) or request.method != "PUT")
+        try:
+            return await self._holding.run(_Held(is_repeatable), attempt)
+        except Failure as failure:
+            return Reply(503, failure.text)
 
     async def _attempt(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
-        """Do the work of ``answer`` once."""
+        """Do the work of ``answer`` once. Raise ``PeerFailure`` if the leader has not replied."""
         services = self._services
         if services.database.is_removed:
             return Reply(503, REMOVED)
@@ -83,6 +125,8 @@ class Routes:
             if reason := services.why_closed():
                 return Reply(503, f"Cannot process request, {reason}")
             return await self._serve(request, work, may_forward=may_forward)
+        except PeerFailure:
+            raise
         except Refusal as refusal:
             return Reply(refusal.status, str(refusal))
         except Failure as failure:
@@ -111,6 +155,8 @@ class Routes:
             if is_forbidden or request.method == "PUT":
                 code = Code.AUTHORIZATION if is_forbidden else Code.RPC_API
                 services.audit.note(owner, _REFUSED, [vm.oid], error=code.name)
+            raise
+        except PeerFailure:
             raise
         except Failure as failure:
             services.audit.refusal(owner, _REFUSED, [vm.oid], failure)
@@ -214,16 +260,13 @@ class Routes:
         arguments = [vm.oid, text, APPEND]
         call = method, arguments, owner, lambda: self._authenticate(request, owner.address)[1]
         if request.key:
-            await changes.carry_out_once(*call, receipts.Once(request.key, method.name, arguments))
+            await changes.keyed.carry_out(*call, receipts.Once(request.key, method.name, arguments))
         else:
             await changes.carry_out(*call)
 
     async def _forward(self, request: Request, owner: Caller, address: str) -> Reply:
-        """Send a guest's update to the leader. Return its reply, or 503 if the call fails."""
+        """Send a guest's update to the leader. Return its reply, or raise ``PeerFailure``."""
         procedure = replace(UPDATE_VM, is_idempotent=bool(request.key))
-        try:
-            return await self._dispatcher.leader.call(
-                procedure, request, uid=owner.uid, address=address
-            )
-        except PeerFailure as failure:
-            return Reply(503, failure.text)
+        leader = self._dispatcher.leader
+        send = leader.attempt if request.key else leader.call  # With a key, ``answer`` repeats it.
+        return await send(procedure, request, uid=owner.uid, address=address)
