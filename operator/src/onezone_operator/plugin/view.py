@@ -399,7 +399,7 @@ def render_forecast(steps: Sequence[Step]) -> str:
         end = f"Then it waits ({last.reason}): {last.message}"
     else:
         changes = list(steps)
-        end = "The same step again: the forecast ends here."
+        end = "What follows, such as restarts, depends on the result of that step."
     lines = [f"{number:>3}. {step.sentence}" for number, step in enumerate(changes, 1)]
     return "\n".join([*(lines or ["Nothing would be changed."]), end])
 

@@ -16,7 +16,7 @@ Begin with ``order``, the table of the planners in order of priority. The terms:
 
 The subpackages are ``bootstrap`` (creating and rebuilding the database), ``objects`` (Kubernetes
 objects), ``servers`` (members, pods and volumes), ``backup``, and ``reporting`` (status and
-Events). ``forecast`` simulates a sequence of steps.
+Events). ``forecast`` runs the plan on the steps' ``effects``, without executing any.
 """
 
 from onezone_operator.reconcile.plan import plan

@@ -9,6 +9,7 @@ history. The mark is removed once an administrator has activated the zone, so th
 
 from dataclasses import dataclass
 from datetime import datetime
+from typing import override
 
 from onezone_operator import naming
 from onezone_operator.models.copies import CopyMark, home_of
@@ -17,6 +18,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile.bootstrap.forced_bootstrap import live_request, request_of
 from onezone_operator.reconcile.diagnosis import describe_closed_copy
+from onezone_operator.reconcile.effects import State
 from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.quorum import Diagnosis, diagnose
 from onezone_operator.reconcile.servers.membership import plan_lost_quorum
@@ -57,6 +59,10 @@ class MarkCopy(Step):
         if self.mark is not None and not self.mark.opened:
             return Notice("Warning", "CopyDetected", self.sentence)
         return Notice("Normal", "CopyOpened" if self.mark else "CopyActivated", self.sentence)
+
+    @override
+    def effect(self, state: State) -> None:
+        """The mark decides which parts of the spec apply, so the OneZone must be read again."""
 
 
 def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:

@@ -6,6 +6,7 @@ one. ``models.inventory`` declares the keys. ``reconcile.recovery_key`` reports 
 
 from dataclasses import dataclass
 from datetime import datetime
+from typing import override
 
 from onezone_operator import naming
 from onezone_operator.models.inventory import (
@@ -19,6 +20,7 @@ from onezone_operator.models.inventory import (
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.clock import find_skew
+from onezone_operator.reconcile.effects import State
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.servers.fitness import read_fitness
@@ -41,6 +43,10 @@ class RestoreSecret(Step):
         """A warning, except for the servers' Secret, which users delete to renew certificates."""
         is_renewal = self.secret.endswith(ONE_KEY.name(""))
         return Notice("Normal" if is_renewal else "Warning", "SecretRestored", self.sentence)
+
+    @override
+    def effect(self, state: State) -> None:
+        """The keys come from the operator's memory, which a plan never sees."""
 
 
 def find_lost_keys(zone: OneZone, observed: ObservedZone, now: datetime) -> list[Irreplaceable]:

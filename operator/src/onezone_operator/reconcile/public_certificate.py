@@ -6,11 +6,13 @@ that ``status.certificates`` lists: one from ``onezone certificate`` stays until
 
 from dataclasses import dataclass
 from datetime import datetime
+from typing import override
 
 from onezone_operator.models.base import timestamp
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import CertificateStatus
+from onezone_operator.reconcile.effects import State
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import Step, Wait
 
@@ -35,6 +37,10 @@ class SetPublicCertificate(Step):
         if self.secret is None:
             return "Removing the public certificate"
         return f"Setting the public certificate from Secret {self.secret}"
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_report(self.leader, public_certificate=state.observed.public_certificate)
 
 
 def plan_public_certificate(

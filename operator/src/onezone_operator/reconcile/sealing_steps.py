@@ -1,15 +1,15 @@
 """The steps that write and read the bundle of a sealed backup. ``execute.bundles`` executes them.
 
 Each step's ``sentence`` describes it to users.
-
-Their effect depends on the content of Secrets, which a plan never sees, so most end a forecast.
 """
 
 from dataclasses import dataclass
 from datetime import datetime
+from typing import override
 
 from onezone_operator import naming
 from onezone_operator.models.onezonebackup import OneZoneBackup
+from onezone_operator.reconcile.effects import State
 from onezone_operator.reconcile.steps import CreateObject, Notice, Step
 
 
@@ -29,6 +29,10 @@ class CreateRecoveryKey(BundleStep):
     def sentence(self) -> str:
         return "Creating the recovery key for sealed backups"
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_part("sealing", default_key="InCluster")
+
 
 @dataclass(frozen=True, slots=True)
 class WriteDeposit(BundleStep):
@@ -37,6 +41,10 @@ class WriteDeposit(BundleStep):
     @property
     def sentence(self) -> str:
         return "Encrypting the spec and the Secrets for sealed backups"
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_part("sealing", has_deposit=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +71,10 @@ class RestoreSettings(BundleStep):
         hint = f"The annotation {naming.UNSEALED_ANNOTATION} lists what was left out"
         return Notice("Normal", self.event, f"{self.sentence}. {hint}")
 
+    @override
+    def effect(self, state: State) -> None:
+        """The new spec comes from a Secret, which a plan never sees."""
+
 
 @dataclass(frozen=True, slots=True)
 class RestoreAddresses(BundleStep):
@@ -73,3 +85,7 @@ class RestoreAddresses(BundleStep):
     @property
     def sentence(self) -> str:
         return "Restoring the addresses and the backup schedule, now that the zone is active"
+
+    @override
+    def effect(self, state: State) -> None:
+        """The new spec comes from a Secret, which a plan never sees."""

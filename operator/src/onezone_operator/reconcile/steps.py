@@ -1,22 +1,31 @@
 """The steps: the actions that the planner can choose. A reconciliation takes exactly one.
 
 A step is only data. Its ``sentence`` describes it to users, its ``notice`` is the Kubernetes Event
-to record after it, and ``awaited`` is the one-word reason of a step that waits.
+to record after it, and ``awaited`` is the one-word reason of a step that waits. Its ``effect``
+says how it changes the observed zone, from which ``forecast`` follows.
 
-A new step needs a class here, a row in ``order``, a method in ``execute.executor`` that executes
-it, and a function in ``forecast`` that simulates it.
+A new step needs a class here, a row in ``order``, and a method in ``execute.executor``.
 """
 
 from abc import ABC, abstractmethod
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
-from typing import ClassVar, Literal
+from functools import reduce
+from typing import ClassVar, Literal, override
 
 from onezone_operator import naming
-from onezone_operator.models.observed import BackupReport, Manifest
+from onezone_operator.models.observed import (
+    BackupReport,
+    Manifest,
+    ObservedAuthority,
+    ObservedRoute,
+    ReportedFederation,
+)
 from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 from onezone_operator.models.tls import TlsStatus
+from onezone_operator.reconcile import effects
+from onezone_operator.reconcile.effects import State
 
 BEST_SERVER = -1
 """The server ID that lets the leader choose its successor."""
@@ -73,6 +82,13 @@ class Step(ABC):
     def sentence(self) -> str:
         """A description of the step for users, as shown in the status."""
 
+    @abstractmethod
+    def effect(self, state: State) -> State | None:
+        """Return what the next reconciliation would observe if the step succeeded.
+
+        Return None if only executing it can show that. A forecast ends there, and says so.
+        """
+
     @property
     def key(self) -> str:
         """What identifies the step across reconciliations: its class, and what it acts on."""
@@ -113,6 +129,11 @@ class CreateAuthority(Step):
         text = "The zone has a new CA, which its clients must trust"
         return Notice("Warning", "AuthorityReplaced", text) if self.bootstrapped else None
 
+    @override
+    def effect(self, state: State) -> State:
+        uuid = self.zone_uuid or state.zone.metadata.uid
+        return state.with_facts(authority=ObservedAuthority(uuid, self.bootstrapped, state.token))
+
 
 @dataclass(frozen=True, slots=True)
 class CreateCredentials(Step):
@@ -122,6 +143,11 @@ class CreateCredentials(Step):
     def sentence(self) -> str:
         return "Creating oneadmin's credentials"
 
+    @override
+    def effect(self, state: State) -> State:
+        state = effects.with_secret(state, naming.auth_secret_name(state.zone.name))
+        return state.with_facts(has_credentials=True)
+
 
 @dataclass(frozen=True, slots=True)
 class CreateSshKey(Step):
@@ -130,6 +156,11 @@ class CreateSshKey(Step):
     @property
     def sentence(self) -> str:
         return "Creating the SSH key for hosts"
+
+    @override
+    def effect(self, state: State) -> State:
+        state = effects.with_secret(state, naming.ssh_secret_name(state.zone.name))
+        return state.with_part("keys", lacks_ssh_key=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,6 +173,11 @@ class WriteCompanionKeys(Step):
     @property
     def sentence(self) -> str:
         return "Writing the keys of FireEdge and OneFlow"
+
+    @override
+    def effect(self, state: State) -> State:
+        access = state.observed.companions.access
+        return state.with_part("companions", access=access and replace(access, is_written=True))
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,6 +192,10 @@ class WriteConfigSecret(Step):
             return "Writing oned.conf with the secrets of spec.config"
         return "Removing the secrets that spec.config no longer uses"
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_part("config", is_written=True)
+
 
 @dataclass(frozen=True, slots=True)
 class ProtectObjects(Step):
@@ -166,6 +206,10 @@ class ProtectObjects(Step):
     @property
     def sentence(self) -> str:
         return f"Protecting {', '.join(map('/'.join, self.objects))} from pruning"
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_facts(unprotected=())
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,6 +224,11 @@ class IssueCertificates(Step):
             return "Updating the CAs that the servers trust, and their key of encrypted attributes"
         return f"Issuing certificates for {', '.join(self.servers)}"
 
+    @override
+    def effect(self, state: State) -> State:
+        state = state.with_part("keys", login_lacks_one_key=False)
+        return effects.with_certificates(state, self.servers)
+
 
 @dataclass(frozen=True, slots=True)
 class DropCertificates(Step):
@@ -190,6 +239,16 @@ class DropCertificates(Step):
     @property
     def sentence(self) -> str:
         return f"Removing the certificates of {', '.join(self.servers)}"
+
+    @override
+    def effect(self, state: State) -> State:
+        ends = {
+            name: end
+            for name, end in state.observed.certificates.items()
+            if name not in self.servers
+        }
+        state = state.with_part("peers", servers=state.observed.peers.servers - set(self.servers))
+        return state.with_facts(certificates=ends)
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,6 +261,10 @@ class IssueApiCertificate(Step):
     @property
     def sentence(self) -> str:
         return f"Issuing the API certificate: {self.reason}"
+
+    @override
+    def effect(self, state: State) -> State:
+        return effects.with_api_certificate(state, self.hosts)
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,6 +282,12 @@ class AnnounceAuthority(Step):
     def sentence(self) -> str:
         return f"Creating the zone's next CA: {self.reason}"
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_part(
+            "authority", next=state.token, announced=self.now, is_rotation_wanted=False
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class PromoteAuthority(Step):
@@ -232,6 +301,16 @@ class PromoteAuthority(Step):
     @property
     def sentence(self) -> str:
         return "Issuing certificates with the zone's next CA from now on"
+
+    @override
+    def effect(self, state: State) -> State:
+        old = state.authority.fingerprint
+        state = state.with_part(
+            "authority", fingerprint=self.fingerprint, next=None, old=old, not_after=None
+        )
+        if state.observed.api_certificate is not None:
+            state = state.with_part("api_certificate", is_of_authority=False)
+        return state.with_facts(certificates={})
 
 
 @dataclass(frozen=True, slots=True)
@@ -247,6 +326,10 @@ class RetireAuthority(Step):
     def sentence(self) -> str:
         return "Removing the old CA from the trusted CAs"
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_part("authority", old=None)
+
 
 @dataclass(frozen=True, slots=True)
 class ApplyObjects(Step):
@@ -259,6 +342,10 @@ class ApplyObjects(Step):
     def sentence(self) -> str:
         names = [f"{each['kind']}/{each['metadata']['name']}" for each in self.manifests]
         return f"Writing {', '.join(names)}"
+
+    @override
+    def effect(self, state: State) -> State:
+        return reduce(effects.with_object, self.manifests, state)
 
 
 @dataclass(frozen=True, slots=True)
@@ -276,6 +363,10 @@ class DeleteObject(Step):
     def sentence(self) -> str:
         return f"Deleting {self.kind} {self.name}, {self.reason}"
 
+    @override
+    def effect(self, state: State) -> State:
+        return effects.without_object(state, self.kind, self.name, self.uid)
+
 
 @dataclass(frozen=True, slots=True)
 class RecordBootstrap(Step):
@@ -290,6 +381,10 @@ class RecordBootstrap(Step):
     @property
     def notice(self) -> Notice:
         return Notice("Normal", "ZoneBootstrapped", "The zone's database was created")
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_part("authority", bootstrapped=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -307,6 +402,14 @@ class RegisterMember(Step):
     def sentence(self) -> str:
         return f"Adding server {self.server} to the zone"
 
+    @override
+    def effect(self, state: State) -> State:
+        observed = state.observed
+        learner = effects.build_learner(state, self.server, self.endpoint)
+        return state.seeing(
+            effects.with_members(observed, (*effects.members_of(observed), learner))
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class RemoveMember(Step):
@@ -322,6 +425,10 @@ class RemoveMember(Step):
     def sentence(self) -> str:
         return f"Removing server {self.server} from the zone"
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.seeing(effects.without_member(state.observed, self.server))
+
 
 @dataclass(frozen=True, slots=True)
 class SetReplicas(Step):
@@ -336,6 +443,10 @@ class SetReplicas(Step):
     @property
     def sentence(self) -> str:
         return f"Changing the number of pods from {self.before} to {self.after}"
+
+    @override
+    def effect(self, state: State) -> State:
+        return effects.with_object(state, self.manifest)
 
 
 @dataclass(frozen=True, slots=True)
@@ -353,6 +464,10 @@ class ReplacePod(Step):
     def sentence(self) -> str:
         return f"Replacing the pod of {self.server}: {self.reason}"
 
+    @override
+    def effect(self, state: State) -> State:
+        return effects.with_new_pod(state, self.server)
+
 
 @dataclass(frozen=True, slots=True)
 class FenceServer(Step):
@@ -367,6 +482,12 @@ class FenceServer(Step):
     @property
     def sentence(self) -> str:
         return f"Fencing {self.server}" if self.is_fenced else f"Unfencing {self.server}"
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.seeing(
+            effects.with_fence(state.observed, self.server, is_fenced=self.is_fenced)
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -389,6 +510,10 @@ class RepairRoute(Step):
     def notice(self) -> Notice:
         return Notice("Normal" if self.is_routine else "Warning", "RouteRepaired", self.sentence)
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_facts(route=ObservedRoute((self.address,), self.leader, self.term))
+
 
 @dataclass(frozen=True, slots=True)
 class HandOver(Step):
@@ -410,6 +535,14 @@ class HandOver(Step):
         purpose = "" if self.task else ", before its pod is replaced"
         return f"Transferring leadership from {self.leader} to {successor}{purpose}"
 
+    @override
+    def effect(self, state: State) -> State:
+        if self.server != self.leader:
+            state = state.seeing(
+                effects.with_new_leader(state.observed, self.leader, to=self.server)
+            )
+        return effects.with_kept_leader(state, self.server, self.despite) if self.server else state
+
 
 @dataclass(frozen=True, slots=True)
 class ReleaseLeader(Step):
@@ -421,6 +554,10 @@ class ReleaseLeader(Step):
     @property
     def sentence(self) -> str:
         return f"No longer keeping {self.server} as the leader"
+
+    @override
+    def effect(self, state: State) -> State:
+        return effects.with_kept_leader(state, self.server, ())
 
 
 @dataclass(frozen=True, slots=True)
@@ -435,6 +572,10 @@ class SendBackupReport(Step):
     @property
     def sentence(self) -> str:
         return "Telling the zone the state of its scheduled backups"
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_report(self.leader, backup=self.report)
 
 
 @dataclass(frozen=True, slots=True)
@@ -452,6 +593,11 @@ class HoldLevel(Step):
         act = "Holding the zone's level" if self.is_held else "Releasing the zone's level"
         return f"{act}, {self.why}"
 
+    @override
+    def effect(self, state: State) -> State:
+        level = state.observed.reports[self.leader].level
+        return state.with_report(self.leader, level=level and replace(level, is_held=self.is_held))
+
 
 @dataclass(frozen=True, slots=True)
 class SwitchProtocols(Step):
@@ -467,6 +613,12 @@ class SwitchProtocols(Step):
         taken = "HTTP and HTTPS" if protocols == "Both" else f"only {protocols}"
         return f"Moving to HTTPS: servers take {taken}, clients use {self.stage.scheme}"
 
+    @override
+    def effect(self, state: State) -> State:
+        """The status has the new stage. An unread ENDPOINT is taken to be the default."""
+        default = naming.zone_endpoint(state.zone.name, state.zone.namespace, scheme="http")
+        return state.with_facts(zone_endpoint=state.observed.zone_endpoint or default)
+
 
 @dataclass(frozen=True, slots=True)
 class SetZoneEndpoint(Step):
@@ -480,6 +632,10 @@ class SetZoneEndpoint(Step):
     @property
     def sentence(self) -> str:
         return f"Setting the zone's ENDPOINT to {self.endpoint}"
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_facts(zone_endpoint=self.endpoint)
 
 
 @dataclass(frozen=True, slots=True)
@@ -496,6 +652,12 @@ class JoinFederation(Step):
     def sentence(self) -> str:
         return f"Joining the federation with the token in Secret {self.secret}"
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_report(
+            self.leader, federation=ReportedFederation("slave", is_in_step=True)
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class PromoteStandby(Step):
@@ -509,6 +671,10 @@ class PromoteStandby(Step):
     @property
     def sentence(self) -> str:
         return f"Promoting the standby ({self.mode}), as spec.standby.promote says"
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_report(self.leader, standby=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -530,6 +696,18 @@ class DeleteVolume(Step):
         what = "the volume and the pod" if self.pod_uid else "the volume"
         return f"Deleting {what} of {self.server}, which is not a member now"
 
+    @override
+    def effect(self, state: State) -> State:
+        """The PVC stays until its pod is gone."""
+        volumes = (
+            replace(it, is_terminating=True) if it.name == self.volume else it
+            for it in state.observed.volumes
+        )
+        state = state.with_facts(volumes=tuple(volumes))
+        if self.pod_uid is None:
+            return effects.with_pods(state)
+        return effects.with_new_pod(state, self.server)
+
 
 @dataclass(frozen=True, slots=True)
 class ExpandVolume(Step):
@@ -547,6 +725,14 @@ class ExpandVolume(Step):
     @property
     def sentence(self) -> str:
         return f"Expanding the volume of {self.server} from {self.before} to {self.after}"
+
+    @override
+    def effect(self, state: State) -> State:
+        volumes = (
+            replace(it, requested=self.after, capacity=self.after) if it.name == self.volume else it
+            for it in state.observed.volumes
+        )
+        return state.with_facts(volumes=tuple(volumes))
 
 
 @dataclass(frozen=True, slots=True)
@@ -567,6 +753,11 @@ class RecreateStatefulSet(Step):
     @property
     def sentence(self) -> str:
         return f"Recreating the StatefulSet; its pods keep running: {self.reason}"
+
+    @override
+    def effect(self, state: State) -> State:
+        """Its pods become outdated only if the template changes too."""
+        return effects.with_object(state, self.manifest)
 
 
 @dataclass(frozen=True, slots=True)
@@ -593,6 +784,12 @@ class ReportTask(Step):
         is_start = self.status.started_at is not None and not self.task.is_started
         return Notice("Normal", "TaskStarted", text) if is_start else None
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_facts(
+            tasks=effects.with_status(state.observed.tasks, self.task.name, self.status)
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class CreateObject(Step):
@@ -606,6 +803,10 @@ class CreateObject(Step):
         return (
             f"Creating {self.manifest['kind']} {self.manifest['metadata']['name']}, {self.purpose}"
         )
+
+    @override
+    def effect(self, state: State) -> State | None:
+        return effects.with_created(state, self.manifest)
 
 
 @dataclass(frozen=True, slots=True)
@@ -632,6 +833,12 @@ class ReportBackup(Step):
         is_again = self.status.attempts > self.backup.status.attempts > 0
         return Notice("Warning", "BackupTriedAgain", text) if is_again else None
 
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_facts(
+            backups=effects.with_status(state.observed.backups, self.backup.name, self.status)
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class WaitForCatchUp(Rest):
@@ -648,6 +855,14 @@ class WaitForCatchUp(Rest):
     @property
     def awaited(self) -> str:
         return "CatchUp"
+
+    @override
+    def effect(self, state: State) -> State:
+        members = tuple(
+            replace(member, voter=True, lag=0) if member.name == self.server else member
+            for member in effects.members_of(state.observed)
+        )
+        return state.seeing(effects.with_members(state.observed, members))
 
 
 FENCED = "ServerFenced"
@@ -680,6 +895,13 @@ class Wait(Rest):
     def awaited(self) -> str:
         return self.reason
 
+    @override
+    def effect(self, state: State) -> State | None:
+        """Only the start of a new zone's first server can be foreseen."""
+        if self.reason != "SeedStarting":
+            return None
+        return state.seeing(effects.with_seed(state.zone, state.observed))
+
 
 @dataclass(frozen=True, slots=True)
 class Nothing(Rest):
@@ -691,3 +913,7 @@ class Nothing(Rest):
     @property
     def sentence(self) -> str:
         return self.message
+
+    @override
+    def effect(self, state: State) -> None:
+        """No step follows."""

@@ -4,11 +4,13 @@ A dual-stack leader Service has one EndpointSlice for each IP family. The functi
 ``Step`` for the caller to execute, or None if there is nothing to do.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import override
 
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.effects import State
 from onezone_operator.reconcile.refusals import unless_refused
 from onezone_operator.reconcile.steps import DeleteObject, ProtectObjects, Step
 from onezone_operator.resources.services import second_slice_name
@@ -29,6 +31,26 @@ class PatchObject(Step):
     def sentence(self) -> str:
         """The step's description for users."""
         return f"Updating the {self.part} of {self.kind} {self.name}"
+
+    @override
+    def effect(self, state: State) -> State | None:
+        key = (self.kind, self.name)
+        observed = state.observed
+        if self.part == "labels":
+            return state.with_facts(
+                label_patches={
+                    other: it for other, it in observed.label_patches.items() if other != key
+                }
+            )
+        if (live := observed.objects.get(key)) is not None:
+            patched = live | self.change | {"metadata": live["metadata"] | self.change["metadata"]}
+            return state.with_facts(objects={**observed.objects, key: patched})
+        if self.part != "owner":
+            return None
+        volumes = (
+            replace(it, owners=()) if it.name == self.name else it for it in observed.volumes
+        )
+        return state.with_facts(volumes=tuple(volumes))
 
 
 def build_owner_patch(kind: str, name: str, version: str, owners: list[Manifest]) -> PatchObject:

@@ -7,12 +7,14 @@ the OneZone while the operator deletes them, if the spec still says so at that m
 
 from dataclasses import dataclass
 from itertools import chain
+from typing import override
 
 from onezone_operator import naming
 from onezone_operator.models.inventory import LOGIN, VOLUME
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.backup.ownership import find_awaited_backup
+from onezone_operator.reconcile.effects import State
 from onezone_operator.reconcile.objects.patches import PatchObject, build_owner_patch
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.refusals import find_refusal, unless_refused
@@ -45,6 +47,10 @@ class SetFinalizer(Step):
         """Return all of the OneZone's finalizers after this step."""
         others = [name for name in zone.metadata.finalizers if name != naming.ZONE_FINALIZER]
         return [*others, naming.ZONE_FINALIZER] if self.is_wanted else others
+
+    @override
+    def effect(self, state: State) -> State:
+        return state.with_metadata(finalizers=self.finalizers(state.zone))
 
 
 def plan_release(zone: OneZone, observed: ObservedZone) -> Step | None:

@@ -12,6 +12,7 @@ The scheduler enforces it even while the operator is down.
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
+from typing import override
 
 from onezone_operator import naming
 from onezone_operator.models.nodes import HOSTNAME
@@ -23,6 +24,8 @@ from onezone_operator.models.observed import (
 )
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.placement import DOMAINS_MIN, Attempt, Placement, limitable_keys
+from onezone_operator.reconcile import effects
+from onezone_operator.reconcile.effects import State
 from onezone_operator.reconcile.quorum import Diagnosis, majority
 from onezone_operator.reconcile.servers.moves import (
     choose_move,
@@ -57,6 +60,11 @@ class SetPlacement(Step):
     def sentence(self) -> str:
         """The step's description for users."""
         return f"Updating the placement of servers: {self.reason}"
+
+    @override
+    def effect(self, state: State) -> State:
+        """No pod becomes outdated."""
+        return state.with_facts(objects=effects.with_object(state, self.manifest).observed.objects)
 
 
 def initial_placement(zone: OneZone, observed: ObservedZone) -> Placement | None:

@@ -7,9 +7,11 @@ Unlike a leader, it may also lower the route's term, after the volumes were roll
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from typing import override
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.effects import State
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.steps import Notice, RepairRoute, Step
 
@@ -32,6 +34,10 @@ class ResetRoute(Step):
     def notice(self) -> Notice:
         """The warning Event to record after the step."""
         return Notice("Warning", "RouteRepaired", self.sentence)
+
+    @override
+    def effect(self, state: State) -> State:
+        return self.repair.effect(state)
 
 
 def route_difference(observed: ObservedZone, diagnosis: Diagnosis) -> str | None:
