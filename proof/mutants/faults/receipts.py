@@ -20,7 +20,7 @@ MUTANTS = (
         "pending-receipt-ignored",
         "A repetition waits for a first attempt that is still being replicated.",
         (
-            Edit(KEYED_CALLS, "self._keys[caller.uid, once.slot]", "self._keys[once]"),
+            Edit(KEYED_CALLS, "slot = caller.uid, once.slot", "slot = caller.uid, once"),
             Edit(
                 RECEIPTS,
                 "_find(call.reader, call.author.uid,",

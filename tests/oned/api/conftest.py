@@ -107,6 +107,10 @@ class Database:
     def term(self) -> Term:
         return self.state.term
 
+    @property
+    def leader_id(self) -> ServerId:
+        return self.status().leader_id
+
     def configuration(self) -> Configuration:
         return self.members
 

@@ -9,9 +9,11 @@ import aiohttp
 import pytest
 
 from oned.api.server import ApiServer
+from oned.api.simple_http import SimpleConnection
 from oned.base import constants
 from oned.base.clock_and_rng import SYSTEM
 from oned.base.errors import NotLeader
+from oned.model.audit import records
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import levels
 from oned.model.tables.entry import Change
@@ -68,6 +70,14 @@ async def test_a_key_works_with_and_without_quotes_and_at_the_same_time(server, 
 async def test_a_write_without_a_key_leaves_no_receipt(server, database):
     await allocate(server)
     assert receipts.RECEIPTS.find(database) == []
+
+
+async def test_a_receipt_leaves_the_audit_record_last(server, database, monkeypatch):
+    """Only there do the servers insert it together with those of other entries."""
+    applied, apply = [], database.apply
+    monkeypatch.setattr(database, "apply", lambda change: (applied.append(change), apply(change)))
+    await allocate(server, key="k")
+    assert applied[-1].statements[-1].sql == records.INSERT.sql
 
 
 async def test_other_arguments_are_refused_but_another_user_has_own_keys(server, database, alice):
@@ -211,6 +221,18 @@ async def test_a_followers_call_outlives_a_frozen_leader(zone, database, commits
     zone.elect(successor, unaware=[0])
     assert (await waiting, documents(database)) == ((True, 0), ["a"])
     zone.change.set_result(None)
+
+
+async def test_the_leader_serves_a_forwarded_call_without_aiohttp(zone, database, monkeypatch):
+    for server in zone.servers:
+        server.changes.services.vault.use(AttributeCipher("k" * 32))
+    dispatcher, seen = zone.servers[0].internals.dispatcher, []
+    answer = dispatcher.answer
+    monkeypatch.setattr(dispatcher, "answer", lambda it: seen.append(it) or answer(it))
+    assert await allocate(zone.servers[1]) == (True, 0)
+    (envelope,) = seen
+    assert isinstance(envelope.connection, SimpleConnection)
+    assert (envelope.hops, envelope.term, envelope.is_vouched) == (1, database.term, True)
 
 
 @pytest.mark.parametrize("key", ["k", receipts.dated(2_000_000_000, "0" * 16)])

@@ -72,6 +72,10 @@ PLAIN = {
     "python": request(
         headers=["Accept-Encoding: gzip", "Content-Type: text/xml", "User-Agent: Python-xmlrpc/3"]
     ),
+    "forwarded": request(headers=["X-One-Hops: 1", "X-One-Term: 1", "X-One-Client: ::1 0f"]),
+    "for another term": request(
+        "one.group.allocate", "a", headers=["X-One-Hops: 1", "X-One-Term: 9", "Idempotency-Key: k"]
+    ),
     "closing": request(headers=["connection: Close"]),
     "failing": request("one.document.info", 99),
     "unknown method": request("one.nothing"),
@@ -90,6 +94,7 @@ OTHER = {
     "folded": request(headers=["User-Agent: a", " b"]),
     "bare line feed": request(headers=["User-Agent: a\nX-One-Hops: 2"]),
     "compressed": request(headers=["Content-Encoding: gzip"]),
+    "strange hops": request(headers=["X-One-Hops: 0"]),
     "consistency": request(headers=["X-One-Consistency: stale"]),
     "long head": request(headers=["User-Agent: " + "a" * simple_http.HEAD_MAX]),
     "long body": request("one.document.info", "x" * 70_000),

@@ -41,7 +41,10 @@ class Clients:
 
     def vouched(self, request: web.BaseRequest) -> str:
         """Return the client's address if a server of the zone has signed it, or else ""."""
-        header = request.headers.get(CLIENT_HEADER, "")
+        return self.verified(request.headers.get(CLIENT_HEADER, ""))
+
+    def verified(self, header: str) -> str:
+        """Return the address in a ``CLIENT_HEADER`` if its signature is valid, or else ""."""
         address = header.partition(" ")[0]
         is_signed = header.isascii() and hmac.compare_digest(header, self.vouch(address))
         return address if is_signed else ""

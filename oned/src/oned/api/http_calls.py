@@ -121,7 +121,7 @@ class HttpCalls:
     async def handle_simple(self, connection: SimpleConnection, body: bytes) -> None:
         """Dispatch a call that ``simple_http`` has read, and send the answer on ``connection``.
 
-        Such a request is a short POST without special headers, so it needs none of the checks of
+        Such a request is a short POST with well-formed headers, so it needs none of the checks of
         ``handle``.
         """
         if refusal := self.refusal_for(connection.handler):
@@ -132,10 +132,20 @@ class HttpCalls:
         assert task is not None
         self._in_progress.add(task)
         self.set_busy(connection.handler, is_busy=True)
-        address = self._clients.behind(connection.address, connection.forwarded_for)
+        head = connection.head
+        vouched = head.client and self._clients.verified(head.client)
+        address = vouched or self._clients.behind(connection.address, head.forwarded_for)
         work = Work(turns.account(address), address=address)
         try:
-            envelope = Envelope(body, work, connection=connection, key=connection.key)
+            envelope = Envelope(
+                body,
+                work,
+                head.hops,
+                connection=connection,
+                is_vouched=bool(vouched),
+                key=connection.key,
+                term=head.term,
+            )
             answer = await turns.run(work, self._dispatcher.answer(envelope))
             if not isinstance(answer, bytes):
                 with closing(answer):

@@ -13,13 +13,18 @@ from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
 from oned.api.services import Services
 from oned.base import background, constants
 from oned.model.calls.failures import NO_LEADER, Failure, transient
-from oned.raft.types import NO_SERVER, Member, Role
+from oned.raft.types import NO_SERVER, Member, RaftStatus, Role
 
 _POLL_SECONDS = 0.02
 _WAIT_SECONDS = 1.0
 AGAIN_SECONDS = 0.1
 _SLOW_DISKS_SECONDS = 1.5
 """The disk delay from which every call gets the long timeout, as it may queue behind others."""
+
+
+def is_slow(status: RaftStatus) -> bool:
+    """Return True if the disks are so slow that every call needs the long timeout."""
+    return status.disk_delay >= _SLOW_DISKS_SECONDS
 
 
 class Leader:
@@ -33,17 +38,15 @@ class Leader:
         self._outage_ends = 0.0
         self.peer_calls = services.peer_calls
 
-    def followed(self) -> Member | None:
-        """Return the leader that this server follows, or None if it leads or knows no leader."""
-        status = self._database.status()
+    def followed(self, status: RaftStatus | None = None) -> Member | None:
+        """Return the leader that this server follows, or None if it leads or knows no leader.
+
+        A caller that has the current ``status`` passes it, which saves building another.
+        """
+        status = status or self._database.status()
         if status.role is Role.FOLLOWER and status.leader_id not in (NO_SERVER, status.server_id):
             return self._database.configuration().get(status.leader_id)
         return None
-
-    @property
-    def is_slow(self) -> bool:
-        """Whether the disks are so slow that every call needs the long timeout."""
-        return self._database.status().disk_delay >= _SLOW_DISKS_SECONDS
 
     def reign(self) -> tuple[int, int]:
         """Return the current term, and the ID of its leader."""
@@ -170,10 +173,10 @@ class Leader:
                 leader,
                 database.term,
                 is_replaced=lambda: self.is_replaced(leader),
-                is_slow=self.is_slow,
+                is_slow=is_slow(database.status()),
             )
             return await self.peer_calls.call(destination, procedure, request, address)
 
     def is_replaced(self, leader: Member) -> bool:
         """Return True if another server than ``leader`` is known to lead now."""
-        return self._database.status().leader_id not in (leader.server_id, NO_SERVER)
+        return self._database.leader_id not in (leader.server_id, NO_SERVER)

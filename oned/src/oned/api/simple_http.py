@@ -3,15 +3,16 @@
 Without it, a write of ``benchmarks.together`` costs the leader 30 % more CPU time, a read 80 %.
 
 It accepts a strict subset of what aiohttp does. A *simple* request is a short POST to ``PATH`` with
-the few headers that clients send. This module never rejects a request: at the first one that is not
-simple, it permanently hands the connection and all unread bytes to aiohttp.
+the few headers that clients and forwarding servers send. This module never rejects a request: at
+the first one that is not simple, it permanently hands the connection and all unread bytes to
+aiohttp.
 """
 
 import asyncio
 import re
 from collections.abc import Awaitable, Callable
 from functools import lru_cache
-from typing import cast
+from typing import NamedTuple, cast
 
 import structlog
 
@@ -29,7 +30,8 @@ BODY_SECONDS = 0.05
 _REQUEST_LINE = b"POST %b HTTP/1.1" % PATH.encode()
 _HEADER = re.compile(
     rb"(?:host: [a-z0-9.:\[\]-]+|content-length: [0-9]{1,6}|connection: (?:keep-alive|close)"
-    rb"|(?:accept|accept-encoding|content-type|user-agent|x-forwarded-for): [!-~][ -~]*)"
+    rb"|(?:accept|accept-encoding|content-type|user-agent|x-forwarded-for): [!-~][ -~]*"
+    rb"|x-one-hops: [12]|x-one-term: [0-9]{1,18}|x-one-client: [0-9a-f.:]+ [0-9a-f]+)"
 )
 _KEY = re.compile(rb"\r\nIdempotency-Key: ([!-~]+)(?=\r\n|\Z)")
 """It is cut from the head before that is parsed, since it differs each time."""
@@ -39,22 +41,40 @@ _FAILED = b"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\nConnectio
 _log = structlog.get_logger()
 
 
-@lru_cache(maxsize=256)
-def read_head(text: bytes) -> tuple[int, bool, str] | None:
-    """Parse a request line and its headers, or return None if the request is not simple.
+class Head(NamedTuple):
+    """What a simple request's headers say. The last four are "" or 0 if their header is absent.
 
-    Returns the body's length, whether the connection stays open, and the ``X-Forwarded-For``
-    header, which is "" if absent.
+    Attributes:
+        length: of the body.
+        client: the signed address of ``oned.api.clients``.
+        hops, term: see ``oned.api.forwarding``.
     """
+
+    length: int = 0
+    stays_open: bool = True
+    forwarded_for: str = ""
+    client: str = ""
+    hops: int = 0
+    term: int = 0
+
+
+@lru_cache(maxsize=256)
+def read_head(text: bytes) -> Head | None:
+    """Parse a request line and its headers, or return None if the request is not simple."""
     first, *lines = text.split(b"\r\n")
     if first != _REQUEST_LINE or not all(_HEADER.fullmatch(line.lower()) for line in lines):
         return None
     headers = dict(line.lower().split(b": ", 1) for line in lines)
     if len(headers) < len(lines) or not headers.keys() >= {b"host", b"content-length"}:
         return None
-    stays_open = headers.get(b"connection") != b"close"
-    forwarded_for = headers.get(b"x-forwarded-for", b"")
-    return int(headers[b"content-length"]), stays_open, forwarded_for.decode()
+    return Head(
+        length=int(headers[b"content-length"]),
+        stays_open=headers.get(b"connection") != b"close",
+        forwarded_for=headers.get(b"x-forwarded-for", b"").decode(),
+        client=headers.get(b"x-one-client", b"").decode(),
+        hops=int(headers.get(b"x-one-hops", 0)),
+        term=int(headers.get(b"x-one-term", 0)),
+    )
 
 
 class SimpleConnection(asyncio.Protocol):
@@ -70,7 +90,7 @@ class SimpleConnection(asyncio.Protocol):
 
     Attributes:
         address: of the connection's other end.
-        forwarded_for: the current request's ``X-Forwarded-For``.
+        head: that of the current request.
         key: its ``Idempotency-Key``, if it has one.
         stays_open: if not, the connection is closed after the current response.
     """
@@ -90,7 +110,8 @@ class SimpleConnection(asyncio.Protocol):
         connection is a member of ``connections`` until then, or until it closes.
         """
         self.handler = handler
-        self.address = self.forwarded_for = ""
+        self.address = ""
+        self.head = Head()
         self.key: str | None = None
         self.stays_open = True
         self._answer = answer
@@ -184,11 +205,12 @@ class SimpleConnection(asyncio.Protocol):
             self.key = key[1].decode()
             text = text[: key.start()] + text[key.end() :]
         parsed_head = read_head(text) if end > 0 else None
-        if parsed_head is None or parsed_head[0] > self._body_max:
+        if parsed_head is None or parsed_head.length > self._body_max:
             self._pass_on()
             return
         start = end + 4
-        length, self.stays_open, self.forwarded_for = parsed_head
+        self.head = parsed_head
+        length, self.stays_open = parsed_head[:2]
         if len(unread) < start + length:
             self._resume_reading()
             self._body_timer = self._body_timer or self._loop.call_later(

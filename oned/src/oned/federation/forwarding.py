@@ -190,7 +190,7 @@ class Forwarding:
             NotLeader: it was not sent.
         """
         services = self._services
-        key = once.key if once else receipts.dated(services.now(), services.sources.token(8))
+        key = once.key if once else services.new_key()
         own = services.membership
         if once and own.is_slave and not _has_receipts(own.epoch):
             if authenticate().via != "console":

@@ -395,6 +395,12 @@ class Node:
         return self._replica.core.term
 
     @property
+    def leader_id(self) -> ServerId:
+        """The same as ``status().leader_id``, but cheaper."""
+        is_running = self._status.trouble is None
+        return self._replica.core.leader_id if is_running else self.status().leader_id
+
+    @property
     def is_removed(self) -> bool:
         """Whether this server has detected that it was removed from its zone."""
         return self._removal.is_removed

@@ -8,7 +8,7 @@ from typing import Any
 
 from oned.base.errors import DatabaseDamaged, DatabaseFailed, StorageError
 from oned.model.tables.entry import STAMP_BYTES, Row, Stamp, Value, stamp_of
-from oned.model.tables.table import BY_KEY
+from oned.model.tables.table import BY_KEY, SELECT_ONE
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage import records
 from oned.storage.connections import SharedConnection
@@ -45,7 +45,8 @@ class Reading:
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
         """All rows of a SELECT on this server's tables, at its applied index."""
         # Only the writer keeps its page cache after a commit. Long reads would evict that cache.
-        uses_writer = sql in BY_KEY and self._writer_lock.acquire(blocking=False)
+        is_short = sql in BY_KEY or sql in SELECT_ONE
+        uses_writer = is_short and self._writer_lock.acquire(blocking=False)
         try:
             connection = self._writer if uses_writer else self._reader
             with connection.lock:

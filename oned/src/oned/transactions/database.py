@@ -48,6 +48,11 @@ class ReplicatedDatabase(Protocol):
     @property
     def term(self) -> Term: ...
 
+    @property
+    def leader_id(self) -> ServerId:
+        """The same as ``status().leader_id``, but cheaper."""
+        ...
+
     def configuration(self) -> Configuration:
         """Return the latest Raft member set in the log, committed or not."""
         ...

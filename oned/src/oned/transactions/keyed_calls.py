@@ -3,6 +3,7 @@
 ``oned.resources.accounts.receipts`` defines the receipts.
 """
 
+import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -15,7 +16,6 @@ from oned.model.calls.values import with_warnings
 from oned.resources.accounts import receipts
 from oned.resources.accounts.receipts import AlreadyDone, Once
 from oned.transactions.fair_scheduling import pause
-from oned.transactions.keyed_semaphores import KeyedSemaphores
 from oned.transactions.readers import Current
 from oned.transactions.services import TransactionServices
 
@@ -47,7 +47,7 @@ class KeyedCalls:
         self._services = services
         self._carry_out = carry_out
         self._decide = decide
-        self._keys = KeyedSemaphores(1)
+        self._running: dict[tuple[int, str], asyncio.Event | None] = {}
         self._added = Counter[int]()
         self._next = 0.0
 
@@ -66,18 +66,26 @@ class KeyedCalls:
         """
         database = self._services.database
         self._added[caller.uid] += 1
-        async with self._keys[caller.uid, once.slot]:
-            term = database.term
-            try:
-                return await self._carry_out(method, arguments, caller, authenticate, once)
-            except AlreadyDone as done:
-                return self._encode(done)
-            except Failure as failure:
-                if failure.kind is FailureKind.REFUSED and not database.leads(is_confirmed=True):
-                    await database.read_barrier()
-                    if database.term != term:
-                        raise NotLeader("leadership was lost before the refusal") from None
-                raise
+        running = self._running  # A key gets an event only when a second call waits for it.
+        slot = caller.uid, once.slot
+        while slot in running:
+            ended = running[slot] = running[slot] or asyncio.Event()
+            await ended.wait()
+        running[slot] = None
+        term = database.term
+        try:
+            return await self._carry_out(method, arguments, caller, authenticate, once)
+        except AlreadyDone as done:
+            return self._encode(done)
+        except Failure as failure:
+            if failure.kind is FailureKind.REFUSED and not database.leads(is_confirmed=True):
+                await database.read_barrier()
+                if database.term != term:
+                    raise NotLeader("leadership was lost before the refusal") from None
+            raise
+        finally:
+            if awaited := running.pop(slot):
+                awaited.set()
 
     def after_logout(self, once: Once, uid: int) -> bytes | None:
         """Return the first answer to a user's call whose session is invalid now, or None."""

@@ -1,7 +1,8 @@
 """The state that all transactions of a server share."""
 
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property, partial
+from itertools import count
 from pathlib import Path
 
 from msgspec import Struct
@@ -24,6 +25,7 @@ from oned.model.observed import Observed
 from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
 from oned.model.tables.rows import Key
+from oned.resources.accounts import receipts
 from oned.resources.reactions.fencing.forecasts import Forecasts
 from oned.transactions.audit import Audit
 from oned.transactions.database import ReplicatedDatabase
@@ -200,6 +202,17 @@ class TransactionServices:
         if at_master and zone.membership.is_slave and zone.membership.epoch:
             return zone.membership.epoch.level >= membership.SAFE_DEFAULTS
         return zone.level >= levels.Level.SAFE_DEFAULTS and not zone.is_read_only
+
+    def new_key(self) -> str:
+        """Return a dated idempotency key for a write that this server passes on.
+
+        Keys count up from a random number, so that their receipts share pages of the database.
+        """
+        return receipts.dated(self.now(), f"{next(self._key_numbers):016x}")
+
+    @cached_property
+    def _key_numbers(self) -> Iterator[int]:
+        return count(int(self.sources.token(8), 16) // 2)
 
     def why_closed(self) -> str:
         """Say how far the zone's conversion is, and what holds it up; "" if the zone is open."""

@@ -146,8 +146,14 @@ def test_a_guest_gets_its_own_address_and_the_settings(site):
     site.activate()  # as on a standby that takes over
     got = site.discover("-r 10.0.0.6")
     expected = {
-        "ip": "10.0.0.5", "subnet": "255.255.255.0", "router": "10.0.0.1", "dns": "10.0.0.1",
-        "mtu": "1450", "hostname": "ignore", "domain": "a.test", "search": "a.test b.test",
+        "ip": "10.0.0.5",
+        "subnet": "255.255.255.0",
+        "router": "10.0.0.1",
+        "dns": "10.0.0.1",
+        "mtu": "1450",
+        "hostname": "ignore",
+        "domain": "a.test",
+        "search": "a.test b.test",
     }
     assert {key: got.get(key) for key in expected} == expected
     site.serve(gateway(lease(name="123"), outside=None))

@@ -12,7 +12,7 @@ from typing import override
 from oned.api import xmlrpc
 from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, TERM_HEADER, Forwarder
 from oned.api.freshness import Tables
-from oned.api.leader import AGAIN_SECONDS, Leader
+from oned.api.leader import AGAIN_SECONDS, Leader, is_slow
 from oned.api.services import Services
 from oned.api.steps.request import Request
 from oned.base.errors import NotLeader, OutcomeUnknown, ProposalError
@@ -129,9 +129,10 @@ class Routing(Holder[Request]):
         term = self._database.term
         async with nullcontext() if payer is None else self._forwarder.turn(payer, term):
             may_pass = envelope.hops < HOPS_MAX and not envelope.term
-            if not may_pass or (leader := self._leader.followed()) is None:
+            status = self._database.status()
+            if not may_pass or (leader := self._leader.followed(status)) is None:
                 raise Leaderless(transient(failures.NO_LEADER))
-            reign = self._leader.reign()
+            reign = status.term, status.leader_id
             request.sent_in = reign[0]
             is_repeatable = self._is_repeatable(request)
             response = await self._forwarder.forward(
@@ -140,7 +141,7 @@ class Routing(Holder[Request]):
                 hops=envelope.hops,
                 writes=method.writes,
                 linearizable=envelope.linearizable,
-                is_slow=method.name in SLOW_METHODS or self._leader.is_slow,
+                is_slow=method.name in SLOW_METHODS or is_slow(status),
                 is_replaced=lambda: self._leader.is_replaced(leader),
                 # A transfer is answered by the leader that it has replaced.
                 is_repeatable=is_repeatable and method.name != "one.zone.transferleader",
@@ -162,7 +163,7 @@ class Routing(Holder[Request]):
         services = self._services
         envelope = request.envelope
         if not request.key and self._keeps_receipts(request):
-            request.key = receipts.dated(services.now(), services.sources.token(8))
+            request.key = services.new_key()
         elif envelope.key is not None and not envelope.hops:
             if _has_left(request):
                 raise transient("Cannot process request, the client has closed its connection")

@@ -22,6 +22,9 @@ DECLARED: dict[str, Table[Any]] = {}
 BY_KEY: dict[str, Layout] = {}
 """The statements that are limited to one value of the first key column, each with its table."""
 
+SELECT_ONE: set[str] = set()
+"""The statements that read one row by its whole primary key, however many columns that has."""
+
 
 class Layout:
     """The columns of a table, and the statements for one of its rows.
@@ -79,6 +82,7 @@ class Layout:
             BY_KEY[self.update_body] = self
         for form in (self._insert, self._update, *self._deletes.values()):
             BY_KEY[form.sql] = self
+        SELECT_ONE.add(self.select_one)
         if key == 1:
             BY_KEY[self.select_one] = self
 

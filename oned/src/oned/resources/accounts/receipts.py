@@ -201,7 +201,7 @@ class Once:
         return None
 
     def record(self, call: Call, answer: object) -> None:
-        """Append the receipt with ``answer`` and the call's warnings to ``call.changes``."""
+        """Add the receipt with ``answer`` and the call's warnings to ``call.changes``."""
         is_console = call.author.via == "console"
         secret = _secrets(call)[0]
         number = answer if type(answer) is int else first_id(answer) if is_console else -1
@@ -214,7 +214,7 @@ class Once:
         _add(call, Receipt(call.author.uid, self.slot, call.now, digest, number, sealed, handles))
 
     def _digest(self, secret: bytes, session: str = "") -> str:
-        return hmac.digest(secret, self._call + session.encode(), "sha256").hex()[:16]
+        return hashlib.blake2b(self._call + session.encode(), key=secret, digest_size=8).hexdigest()
 
     def _digests(self, secret: bytes) -> str:
         return self._digest(secret) + self._digest(secret, f":{self._session}")
@@ -269,9 +269,10 @@ def _find(reader: Reader, uid: int, slot: str, now: float, has_table: bool) -> R
 
 
 def _add(call: Call, receipt: Receipt) -> None:
-    """Append a receipt to ``call.changes``, in the form that the zone's level has."""
+    """Add a receipt to ``call.changes``, in the form that the zone's level has."""
     if call.has(RECEIPTS.level):
-        call.changes += (RECEIPTS.insert(receipt),)
+        # Not last: an audit record in that place is inserted together with others.
+        call.changes = (RECEIPTS.insert(receipt), *call.changes)
         return
     row = _horizon(call.reader, receipt.uid, call.now)
     stored = [receipt.number, *json.loads(receipt.tasks)] if receipt.tasks else receipt.number
@@ -297,7 +298,7 @@ def answer_to(reader: Reader, uid: int, key: str, now: float = math.inf) -> int 
 
 
 def record(call: Call, uid: int, key: str, number: int) -> None:
-    """Append a receipt with ``number`` as the answer to a dated ``key`` to ``call.changes``."""
+    """Add a receipt with ``number`` as the answer to a dated ``key`` to ``call.changes``."""
     _add(call, Receipt(uid, key, call.now, "", number))
 
 

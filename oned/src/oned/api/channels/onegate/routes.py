@@ -98,8 +98,7 @@ class Routes:
         leader = self._dispatcher.leader
         if request.method == "PUT" and may_forward:
             if services.zone.value.level >= receipts.RECEIPTS.level:
-                key = receipts.dated(services.now(), services.sources.token(8))
-                request = msgspec.structs.replace(request, key=key)
+                request = msgspec.structs.replace(request, key=services.new_key())
 
         async def attempt(call: _Held) -> Reply:
             call.reign = leader.reign()
