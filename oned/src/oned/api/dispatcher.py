@@ -19,7 +19,6 @@ from oned.api.steps.execute import Execution
 from oned.api.steps.request import Envelope, Request, Response, SystemRequest
 from oned.api.steps.route import Routing
 from oned.api.steps.system import SystemMethods
-from oned.model.access.callers import Caller
 from oned.model.calls.failures import Code, Failure, FailureKind, Leaderless
 from oned.model.calls.registry import Registry, Where
 from oned.model.calls.values import Fault
@@ -76,21 +75,15 @@ class Dispatcher:
             try:
                 if request.method.writes and tables is Tables.LEADING:
                     return await self._execution.execute(request, caller)
-                return await self._pass_on_or_execute(request, caller, tables)
+                with self._watch_client(request):
+                    forwarded = await self._routing.route(request, caller, tables)
+                    if forwarded is None:
+                        return await self._execution.execute(request, caller)
+                    return forwarded
             finally:
                 self._in_progress.remove(caller)
         except Failure as failure:
             return await self._recover(request, failure, tables)
-
-    async def _pass_on_or_execute(
-        self, request: Request, caller: Caller, tables: Tables
-    ) -> Response:
-        """Return the leader's response if the call must go there, and otherwise run it here."""
-        with self._watch_client(request):
-            forwarded = await self._routing.route(request, caller, tables)
-            if forwarded is None:
-                return await self._execution.execute(request, caller)
-            return forwarded
 
     async def _recover(self, request: Request, failure: Failure, tables: Tables) -> bytes:
         """Return the true answer to a call that has failed here, or raise the failure.

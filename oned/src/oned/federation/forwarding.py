@@ -225,11 +225,11 @@ class Forwarding:
         )
         with suppress(TimeoutError, LinkError, Failure, ProposalError):
             async with asyncio.timeout(ELECTION_SECONDS), self._recalls:
-                match await self._peers.call(epoch.master, request):
-                    case Done() as done:
-                        return with_warnings(done.response, done.warnings)
-                    case Failed(code=Code.NO_EXISTS):
-                        return None
+                reply = await self._peers.call(epoch.master, request)
+            if isinstance(reply, Done):
+                return with_warnings(reply.response, reply.warnings)
+            if isinstance(reply, Failed) and reply.code == Code.NO_EXISTS:
+                return None
         raise transient(UNAUTHENTICATED, Code.AUTHENTICATION)
 
     async def _hold(
