@@ -131,7 +131,10 @@ def zone(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers
         cloud = Cloud(zone.client(), lab)
         cloud.register()
         cloud.system_datastore("shared", "shared")
-        for name, driver in (("vlan", "802.1Q VLAN_ID=7"), ("vxlan", "vxlan VLAN_ID=8")):
+        for name, driver in (
+            ("vlan", "802.1Q VLAN_ID=7"),
+            ("vxlan", "vxlan VLAN_ID=8 GUEST_MTU=1500"),
+        ):
             cloud.ensure("vn", name, f"VN_MAD={driver} PHYDEV=trunk", -1)
         cloud.ensure("vn", "plain", "VN_MAD=bridge PHYDEV=plain BRIDGE=br9", -1)
         for host in lab.hosts:

@@ -26,7 +26,7 @@ RECORDED = Path(__file__).parent / "recorded"
 BOOKKEEPING = {
     "NETWORK_VERSION",
     "OWN_LIMITS",
-    "OWN_SECURITY_GROUPS",
+    *("OWN_SECURITY_GROUPS", "INHERITED_SETTINGS"),
     "OWN_LINK",
     "VROUTER_AR_ID",
     "VROUTER_NIC_ID",
@@ -54,7 +54,8 @@ def update(zone, *changes, network=0):
     for mark in updates.MARKS.find(zone.database):
         zone.decide(network_update.visit, mark.network_id, mark.vm_id)
     finish_orders(zone)
-    assert not updates.MARKS.find(zone.database)
+    # The recorded guests lack a search domain that their network got after they had booted.
+    assert {mark.status for mark in updates.MARKS.find(zone.database)} <= {updates.REGROUP}
 
 
 def devices(zone, name="NIC", noun="vm", oid=0):

@@ -18,9 +18,17 @@ from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms import attributes, domain
 from oned.resources.vms.adoption import imported
+from oned.resources.vms.contextualization import network_settings
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_filters, nic_groups, nic_links, own_links, security
+from oned.resources.vms.network import (
+    nic_filters,
+    nic_groups,
+    nic_links,
+    nic_settings,
+    own_links,
+    security,
+)
 
 Items = Mapping[str, str]
 _Notes = Iterator[tuple[str, str]]
@@ -28,7 +36,7 @@ _Notes = Iterator[tuple[str, str]]
 _SETTINGS = (*links.LIVE, *BANDWIDTH_LIMITS)
 _MARKS = (
     *(nic_links.VERSION, nic_links.OWN_LIMITS, own_links.OWN_LINK, nic_groups.OWN),
-    *(nic_filters.INHERITED, trunks.UNTAGGED),
+    *(nic_filters.INHERITED, nic_settings.INHERITED, trunks.UNTAGGED),
 )
 """OneZone's own items in a NIC. They are discarded, since any OpenNebula user could write them."""
 _BOOKKEEPING = {*_MARKS, "VROUTER_AR_ID", "VROUTER_NIC_ID", "VROUTER_UNCOUNTED"}
@@ -71,6 +79,7 @@ def derive_nics(space: Workspace, vm: Vm) -> None:
             bodies.replace(vm.spec, name, devices)
     networks, groups = space.held(Network), space.held(SecurityGroup)
     nic_groups.store(vm, nic_groups.recognize(vm, networks, groups.get))
+    network_settings.recognize(vm, networks)
 
 
 def _link(space: Workspace, nic: Items) -> Items:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from oned.agent.protocol.checks import DatastoreNeed, NetworkNeed
 from oned.agent.protocol.links import ETHERNET_MTU
 from oned.resources.datastores import Datastore, repositories
-from oned.resources.networks import filtering, links
+from oned.resources.networks import filtering, guest_settings, links
 from oned.resources.networks.model import Network
 from oned.resources.vms.network import nic_links
 from oned.template import types
@@ -52,11 +52,12 @@ def of_network(network: Network | None) -> OfNetwork | None:
 def _links(network: Network) -> Iterator[NetworkNeed]:
     """Yield the bridge, uplink and MTUs of each address range, or of a network without ranges."""
     by_range = links.by_range(network)
-    parts = [(by_range[it.id], it.attributes.get("GUEST_MTU")) for it in network.ranges]
-    for items, own_mtu in parts or [(it, None) for it in by_range.values()]:
+    for range_id in [it.id for it in network.ranges] or by_range:
+        items = by_range[range_id]
         link = nic_links.link({**items, "NETWORK_ID": str(network.oid)})
         mtu = link["mtu"] if link else types.Integer().read(items.get("MTU", ""), 0) or ETHERNET_MTU
-        guest_mtu = types.Integer().read(own_mtu or network.template.get("GUEST_MTU"), 0)
+        settings = guest_settings.of(network, range_id, items)
+        guest_mtu = types.Integer().read(settings.get(guest_settings.MTU, ""), 0)
         yield NetworkNeed(
             id=network.oid,
             backend=items["VN_MAD"],

@@ -11,6 +11,7 @@ VLAN and so on.
 - ``leases``, ``gateways``: choose free addresses.
 - ``lease_rows``, ``shared_leases``, ``holders``, ``router_ports``: store who uses a network.
 - ``links``, ``drivers``, ``vlan_ids``, ``filtering``, ``bandwidth``: validate and complete links.
+- ``guest_settings``: what guests are told, such as their name servers and MTU.
 - ``spoofing``, ``trunks``: the defaults that hold a guest to its addresses and its VLAN.
 - ``tenancy``, ``overlaps``, ``bridges``: keep tenants out of each other's networks and addresses.
 - ``updates``: tracks which VMs lack a network's latest settings.

@@ -20,6 +20,7 @@ from oned.resources.networks import (
     filtering,
     first_links,
     groups,
+    guest_settings,
     spoofing,
     updates,
     vlan_ids,
@@ -327,7 +328,12 @@ def _update_vms(
         updates.begin(draft, network)
     elif draft.call.has(Level.SAFE_DEFAULTS):
         had, has = groups.by_range(former), groups.by_range(network)
-        if any(had[key] != has[key] for key in had.keys() & has.keys()):
+        is_regrouped = any(had[key] != has[key] for key in had.keys() & has.keys())
+        if is_regrouped or any(
+            guest_settings.of(former, key, before[key]) != guest_settings.of(network, key, link)
+            for key, link in after.items()
+            if key in before
+        ):
             updates.regroup(draft, network)
 
 

@@ -18,7 +18,10 @@ from oned.resources.networks.model import Network
 
 UPDATED, OUTDATED, UPDATING, ERROR = STATUSES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
 REGROUP = "REGROUP"
-"""The mark of a VM that lacks only the network's security groups. Clients see OUTDATED."""
+"""The mark of a VM that lacks only the network's security groups or guest settings.
+
+Clients see OUTDATED. It stays until a running guest boots again, if that has to read its context.
+"""
 READY = 1
 UPDATE_FAILURE = 6
 BATCH = 256
@@ -74,7 +77,7 @@ def begin(draft: Draft, network: Network) -> None:
 
 
 def regroup(draft: Draft, network: Network) -> None:
-    """Start marking the network's VMs for a change of its security groups.
+    """Start marking the network's VMs for a change of its security groups or guest settings.
 
     That needs no operation on their hosts, so the version stays.
     """

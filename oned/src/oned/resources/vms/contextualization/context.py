@@ -14,7 +14,7 @@ from oned.resources.vms.contextualization import context_paths, gate_tokens
 from oned.resources.vms.contextualization.variables import Variables
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import routers
+from oned.resources.vms.network import nic_settings, routers
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.storage import file_images
 from oned.template import Vector
@@ -107,6 +107,31 @@ def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:
         verb = "update" if key in old else "add"
         raise internal_error(f"Unable to {verb} {key}, update NIC to update network context")
     vm.spec.set("CONTEXT", Vector({**resolved, **kept, **overrides}))
+    if overrides:
+        _stop_following(vm, overrides)
+
+
+def _stop_following(vm: Vm, overrides: Mapping[str, str]) -> None:
+    """Record in the VM's NICs that the variables ``overrides`` no longer come from a network."""
+    for name in ("NIC", "NIC_ALIAS"):
+        nics = vm.spec.vectors(name)
+        vm.spec.remove(name)
+        for nic in nics:
+            names = variables_of(nic)
+            keys = [key for key in nic_settings.inherited_keys(nic) if names[key] not in overrides]
+            items = {key: value for key, value in nic.items() if key != nic_settings.INHERITED}
+            items |= checks.given({nic_settings.INHERITED: nic_settings.listed(keys)})
+            vm.spec.add(name, Vector.stored(items))
+
+
+def variables_of(nic: Mapping[str, str]) -> dict[str, str]:
+    """Return the names of a NIC's variables, such as ETH0_MTU, by their attribute of networks."""
+    return {name: _prefix(nic) + key for key, name in _OF_NETWORK.items()}
+
+
+def set_variables(vm: Vm, variables: Mapping[str, str]) -> None:
+    """Change some variables of the NICs in the VM's CONTEXT."""
+    _replace(vm, {**hardware.section(vm, "CONTEXT"), **variables})
 
 
 def describes_nics(vm: Vm) -> bool:

@@ -14,7 +14,7 @@ from oned.resources.vms import bus_addresses
 from oned.resources.vms.bus_addresses import Address, Layout
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_links, security
+from oned.resources.vms.network import nic_links, nic_settings, security
 from oned.resources.vms.storage import disks, volumes
 from oned.template.types import Integer
 
@@ -120,6 +120,8 @@ def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
     add(node, "model", type=model)
     if model == "virtio" and (queues := _nic_queues(vm, nic)):
         add(node, "driver", queues=queues)
+    if model == "virtio" and (mtu := nic_settings.offered_mtu(nic)):
+        add(node, "mtu", size=mtu)
     if name := security.libvirt_filter(nic):
         reference = add(node, "filterref", filter=name)
         for key in ("IP", "VROUTER_IP") if "VROUTER_ID" in vm.spec else ("IP",):

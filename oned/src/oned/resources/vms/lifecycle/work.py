@@ -13,7 +13,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.networks import bandwidth, filtering
 from oned.resources.vms import domain
 from oned.resources.vms.capacity.dedicated import pci
-from oned.resources.vms.contextualization import context_paths
+from oned.resources.vms.contextualization import context_paths, network_settings
 from oned.resources.vms.domain.device_xml import Drive
 from oned.resources.vms.machine import consoles, firmware, hardware
 from oned.resources.vms.model import Vm
@@ -94,8 +94,10 @@ def boot(call: Call, vm: Vm) -> Boot:
     """Build the work that boots a VM, with its domain XML and context variables.
 
     Secrets in the context stay encrypted, because the order is stored. A console that would be
-    open to the network first gets a password, which is written into ``vm``.
+    open to the network first gets a password, which is written into ``vm``. So are the changed
+    guest settings of its networks.
     """
+    network_settings.before_boot(call, vm)
     consoles.protect(call, vm, vm.current_history.hid)
     where = machine(call, vm)
     context = hardware.section(vm, "CONTEXT")

@@ -29,6 +29,7 @@ from oned.resources.secgroups.model import (
     SecurityGroup,
 )
 from oned.resources.vms import lifecycle
+from oned.resources.vms.contextualization import network_settings
 from oned.resources.vms.history import transitions
 from oned.resources.vms.history.events import FIREWALL, Event, Stage
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
@@ -79,14 +80,16 @@ def _update_ports(draft: Draft, vm: Vm, body: str) -> None:
 def _migrate(draft: Draft, oid: int) -> None:
     """Record which NICs of VM ``oid`` follow their networks, and name the peers in its ports.
 
-    Its security groups stay as they are.
+    Its security groups and guest settings stay as they are.
     """
     call = draft.call
     vm = Vm.load(call.reader, oid)
     if vm is None or vm.read_only or vm.lifecycle_state is State.DONE:
         return
     networks = {it.oid: it for it in nics.networks(call, vm)}
-    if marked := nic_groups.recognize(vm, networks, partial(call.peek, SecurityGroup)):
+    inherits = network_settings.recognize(vm, networks)
+    marked = nic_groups.recognize(vm, networks, partial(call.peek, SecurityGroup))
+    if marked or inherits:
         nic_groups.store(draft.update(vm), marked)
     else:
         _update_rows(draft, vm)

@@ -14,7 +14,14 @@ from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_filters, nic_groups, nic_links, nics, own_links
+from oned.resources.vms.network import (
+    nic_filters,
+    nic_groups,
+    nic_links,
+    nic_settings,
+    nics,
+    own_links,
+)
 from oned.template.types import Integer
 
 Items = Mapping[str, str]
@@ -53,7 +60,8 @@ def own_items(network: Network | None, nic: Items, defaults: Items) -> dict[str,
     ``defaults`` is the VM's NIC_DEFAULT. Anybody may write that, so a bandwidth limit or a disabled
     spoofing filter that comes from there counts as inherited.
     """
-    items = checks.given(nic, without=(*_GENERATED, *BANDWIDTH_LIMITS, *FILTERS))
+    inherited = nic_settings.inherited_keys(nic)
+    items = checks.given(nic, without=(*_GENERATED, *BANDWIDTH_LIMITS, *FILTERS, *inherited))
     items |= nic_filters.own_items(nic, defaults)
     for key in nics.INHERITED:
         if network and items.get(key) == network.attribute(_range_id(nic), key):

@@ -18,17 +18,24 @@ from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.history import transitions
 from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nic_filters, nic_groups, nic_links, routers, security
+from oned.resources.vms.network import (
+    nic_filters,
+    nic_groups,
+    nic_links,
+    nic_settings,
+    routers,
+    security,
+)
 from oned.template import Vector, types
 from oned.template.schema import misspelling_hint, nth
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 DERIVED = (
     *(*nic_links.DERIVED, *ranges.PORTS, "SHARED", "PCI_ID", nic_groups.OWN),
-    nic_filters.INHERITED,
+    *(nic_filters.INHERITED, nic_settings.INHERITED),
     *("ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID"),
 )
-INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
+INHERITED = ("MTU", *nic_settings.ALWAYS_COPIED)
 
 type _Nics = Sequence[Mapping[str, str]]
 
@@ -142,6 +149,7 @@ def _pci(
     nic = _nic(draft, vm, _next_id([*nics, *devices], "NIC_ID"), device, pci_id=device["PCI_ID"])
     # NIC_DEFAULT and the network's bridge and filters apply only to virtual NICs.
     kept = {*device, *INHERITED, "NAME", "NIC_ID", "AR_ID", "CLUSTER_ID", "MAC", "VLAN_ID"}
+    kept |= {nic_settings.INHERITED, *nic_settings.COPIED}
     return {
         key: value for key, value in nic.items() if key in kept or key.startswith(("IP", "NETWORK"))
     }
@@ -274,7 +282,7 @@ def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict
     also recorded as a port of the router, and takes no lease if it is FLOATING_ONLY.
     """
     address = routers.connect(draft, vm, nic) or _address(draft, network, vm, nic)
-    inherited = network.attributes(int(address["AR_ID"]), INHERITED)
+    inherited = nic_settings.inherited(draft.call, network, int(address["AR_ID"]), nic)
     if network.is_reservation:
         inherited["PARENT_NETWORK_ID"] = str(network.parent_id)
     if "IP6" in address:  # Terraform reads these back. They are not leased, and have no effect.

@@ -13,6 +13,7 @@ from oned.model.vm_states import State
 from oned.resources.networks import Network, bandwidth, filtering, links, trunks, updates
 from oned.resources.networks.updates import ERROR, MARKS, REGROUP, UPDATED, UPDATING
 from oned.resources.vms import lifecycle
+from oned.resources.vms.contextualization import network_settings
 from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
 from oned.resources.vms.machine import hardware
@@ -81,7 +82,16 @@ class UpdateNetwork(Operation):
         return COMMIT if result["outcome"] == "done" else ABORT
 
     def commit(self, run: Run) -> State:
-        """Report the update as done to the network, and return the state that the VM began in."""
+        """Report the update as done to the network, and return the state that the VM began in.
+
+        A VM that still lacks guest settings stays marked for those.
+        """
+        network = run.call.peek(Network, self.network_id)
+        changed = network and network_settings.followed(run.call, run.vm, network)
+        if changed and _has_to_wait(run.vm, changed, run.began_in):
+            return self._end(run, REGROUP)
+        if changed:
+            run.vm.spec = changed.spec
         return self._end(run, UPDATED)
 
     def abort(self, run: Run) -> State:
@@ -163,6 +173,22 @@ def _regroup(draft: Draft, vm: Vm, network_id: int) -> bool:
     return True
 
 
+def _has_to_wait(vm: Vm, changed: Vm, state: State) -> bool:
+    """Return True if a VM in ``state`` may have a guest that needs a boot to become ``changed``."""
+    may_have_guest = vm.record is not None and state not in (State.POWEROFF, State.UNDEPLOYED)
+    return may_have_guest and network_settings.needs_boot(vm, changed)
+
+
+def _reconfigure(draft: Draft, vm: Vm, network_id: int) -> None:
+    """Give a VM the network's guest settings and mark it as updated, unless it has to boot."""
+    network = draft.call.view(Network, network_id)
+    if changed := network_settings.followed(draft.call, vm, network):
+        if _has_to_wait(vm, changed, vm.lifecycle_state):
+            return
+        draft.update(vm).spec = changed.spec
+    updates.set_status(draft, network_id, vm.oid, UPDATED)
+
+
 def visit(call: Call, network_id: int, oid: int) -> None:
     """Begin to update the VM ``oid`` if the network lists it as outdated and its state allows.
 
@@ -191,7 +217,7 @@ def visit(call: Call, network_id: int, oid: int) -> None:
         elif not _regroup(draft, vm, network_id):
             updates.set_status(draft, network_id, oid, ERROR)
         elif mark.status == REGROUP:
-            updates.set_status(draft, network_id, oid, UPDATED)
+            _reconfigure(draft, vm, network_id)
         elif lifecycle.accepts(draft, vm, operation):
             cause = f"update of virtual network {network_id}"
             resched = vm.resched

@@ -7,6 +7,7 @@ loading fails, the VM can stay where it was.
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.guests import Checkpoint
 from oned.resources.vms.capacity.dedicated import booking
+from oned.resources.vms.contextualization import network_settings
 from oned.resources.vms.lifecycle import Role, Run, work
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.machine import consoles
@@ -29,6 +30,7 @@ def from_checkpoint(run: Run, role: Role, former_directory: str, port: int) -> W
 def for_boot(run: Run) -> Work:
     """Build the work that starts a new domain, paused, at the target of a migration."""
     consoles.protect(run.call, run.vm, run.placement(Role.TARGET).host_id)  # not only in the copy
+    network_settings.before_boot(run.call, run.vm)
     vm = run.vm_at(Role.TARGET)
     if booking.is_needed(vm):
         booking.show(vm, run.placement(Role.TARGET).booking)
