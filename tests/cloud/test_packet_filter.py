@@ -243,3 +243,80 @@ def test_a_guest_advertises_only_its_own_addresses(lan: Lan) -> None:
     target.settimeout(PATIENCE[True])
     while not (packet := target.recv(1500)).endswith(own):
         assert stolen not in packet
+
+
+def with_gateway(lan: Lan, *rules: str, checks_sources: bool = True) -> None:
+    """Make the peer the gateway of the guest's network, and load the rules."""
+    lan.ports[TAP]["gateway"] = {"mac": mac(PEER), "ips": [lan.ip(PEER)]}
+    lan.load(*rules, checks_sources=checks_sources)
+
+
+def test_the_gateways_dns_and_dhcp_need_no_rule(lan: Lan) -> None:
+    with_gateway(lan)
+    client, server = lan.bind(GUEST), lan.bind(PEER, 53)
+    check(client, server, passes=True)
+    check(server, client, passes=True)
+    listener = lan.bind(PEER, 53, socket.SOCK_STREAM)
+    listener.listen()
+    caller = lan.bind(GUEST, 0, socket.SOCK_STREAM)
+    caller.settimeout(PATIENCE[True])
+    caller.connect((lan.ip(PEER), 53))
+    for remote, port in ((PEER, 54), (HOST, 53)):
+        check(lan.bind(GUEST), lan.bind(remote, port), passes=False)
+    check(lan.bind(STOLEN), server, passes=False)
+    if not lan.is_v6:
+        renewing, dhcp = lan.bind(GUEST, 68), lan.bind(PEER, 67)
+        check(dhcp, renewing, passes=True)
+        check(renewing, dhcp, passes=True)
+
+
+@pytest.mark.parametrize("is_filtered", [True, False])
+def test_no_guest_competes_with_its_gateway(lan: Lan, *, is_filtered: bool) -> None:
+    with_gateway(lan, f"{OUT}ALL", checks_sources=is_filtered)
+    server, client = (547, 546) if lan.is_v6 else (67, 68)
+    source = lan.bind(GUEST, server)
+    check(source, lan.bind(PEER), passes=True)
+    check(source, lan.bind(PEER, client), passes=False)
+    if lan.is_v6:
+        source, target = (
+            it.open(socket.AF_INET6, socket.SOCK_RAW, 58) for it in (lan.guest, lan.peer)
+        )
+        source.bind((lan.ip(GUEST), 0))
+        for kind, passes in ((134, False), (137, False), (128, True)):
+            source.sendto(bytes([kind]) + bytes(7) + b"message", (lan.ip(PEER), 0))
+            assert receives(target, b"message", is_expected=passes) == passes
+
+
+@pytest.mark.parametrize("prefix", [V4], ids=["v4"])
+def test_what_a_gateway_forwards_meets_the_rules_with_its_real_sender(lan: Lan) -> None:
+    with_gateway(lan, f"{IN}UDP, RANGE=80, IP=198.51.100.1, SIZE=1")
+    lan.peer.ip(*(f"address add 198.51.100.{it}/32 dev eth0" for it in "12"))
+    lan.guest.ip(f"route add default via {lan.ip(PEER)}")
+    client, web = lan.peer.bind("198.51.100.1", 67), lan.bind(GUEST, 80)
+    check(client, web, passes=True)
+    check(web, client, passes=True)
+    check(lan.peer.bind("198.51.100.2", 0), web, passes=False)
+    check(client, lan.bind(GUEST, 68), passes=False)
+
+
+@pytest.mark.parametrize("prefix", [V6], ids=["v6"])
+@pytest.mark.parametrize(("sender", "passes"), [("fe80::9c1:7", True), ("fe80::ff:fe00:9", False)])
+def test_dhcp_works_from_a_random_link_local_address(
+    lan: Lan, sender: str, *, passes: bool
+) -> None:
+    with_gateway(lan)
+    lan.guest.ip(f"address add {sender}/64 dev eth0 nodad")
+    lan.peer.ip("address add fe80::ff:fe00:2222/64 dev eth0 nodad")
+    client, server = (
+        it.open(socket.AF_INET6, socket.SOCK_DGRAM, 0) for it in (lan.guest, lan.peer)
+    )
+    for each, address in ((client, (sender, 546)), (server, ("::", 547))):
+        each.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
+        each.bind(address)
+    index = lan.peer.call(lambda: socket.if_nametoindex("eth0"))
+    group = socket.inet_pton(socket.AF_INET6, "ff02::1:2") + struct.pack("I", index)
+    server.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, group)
+    client.sendto(b"solicit", ("ff02::1:2", 547))
+    assert receives(server, b"solicit", is_expected=passes) == passes
+    server.sendto(b"advertise", (sender, 546))
+    assert receives(client, b"advertise", is_expected=passes) == passes

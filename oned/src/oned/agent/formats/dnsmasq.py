@@ -163,7 +163,7 @@ def _forwarding(
 ) -> Iterator[str]:
     """Yield the name servers that the gateway can ask, and the domain that it keeps from them.
 
-    A domain of the tenant's choice may have public names too, so its unknown names are passed on.
+    Unknown names of its domain are passed on if that may be public, or have a server on the inside.
     """
     outside = gateway["outside"]
     public = [ip_interface(it).ip for it in outside["addresses"]] if outside else []
@@ -176,7 +176,8 @@ def _forwarding(
         and (any(server.version == it.version for it in public) or _is_in(server, subnets))
     ]
     yield from (f"server={server}" for server in servers)
-    if domain == DEFAULT_DOMAIN or not servers:
+    is_private = domain.rpartition(".")[2] == DEFAULT_DOMAIN
+    if not servers or (is_private and not any(_is_in(it, subnets) for it in servers)):
         yield f"local=/{domain}/"
 
 

@@ -43,6 +43,10 @@ _NEIGHBOURS = "nd-neighbor-solicit, nd-neighbor-advert"
 _REPORTS = "mld-listener-report, mld2-listener-report"
 _TAGS = "{ 0x8100, 0x88a8 }"
 """The types of VLAN tags. ``ether type`` sees the outer tag, and ``meta protocol`` the next one."""
+_RANDOM = "ip6 saddr fe80::/64 ip6 saddr & ::ff:ff00:0 != ::ff:fe00:0"
+"""A link-local sender that is not derived from a MAC address, and so is no other NIC's own."""
+_RANDOM_TARGET = "@th,64,64 0xfe80000000000000 @th,152,16 != 0xfffe"
+_TO_GATEWAY = "iifname . ether daddr @gateway_macs"
 
 _BRIDGE_CHAINS = f"""
 chain check_mac {{
@@ -61,6 +65,10 @@ chain check_ip {{
     ether type 0x8035 return comment "RARP, with which QEMU announces a migrated guest"
     ether type != ip6 drop
     icmpv6 type {{ nd-router-advert, nd-redirect }} drop
+    iifname @served {_RANDOM} ip6 daddr ff02::1:2 udp sport 546 udp dport 547 return
+    iifname @served {_RANDOM} icmpv6 type {{ nd-router-solicit, {_REPORTS} }} return
+    {_TO_GATEWAY} {_RANDOM} icmpv6 type nd-neighbor-solicit return
+    {_TO_GATEWAY} {_RANDOM} icmpv6 type nd-neighbor-advert {_RANDOM_TARGET} return
     icmpv6 type nd-neighbor-advert jump check_target
     iifname . ip6 saddr @ipv6 return
     ip6 saddr :: icmpv6 type {{ nd-router-solicit, nd-neighbor-solicit, {_REPORTS} }} return
@@ -70,6 +78,7 @@ chain always_in {{
     meta mark & {_REPLY:#x} != 0 accept
     ether type arp accept
     icmpv6 type {{ {_NEIGHBOURS}, nd-router-advert, nd-redirect, mld-listener-query }} accept
+    ether type ip udp sport 67 udp dport 68 jump check_offer
     ether type ip udp sport 67 udp dport 68 accept
     ip6 daddr fe80::/64 udp sport 547 udp dport 546 accept
 }}
@@ -81,6 +90,19 @@ chain always_out {{
     ip daddr 255.255.255.255 udp sport 68 udp dport 67 accept
     ip6 daddr ff02::1:2 udp sport 546 udp dport 547 accept
 }}
+chain served_out {{
+    udp dport {{ 68, 546 }} drop
+    icmpv6 type {{ nd-router-advert, nd-redirect }} drop
+    iifname . ether daddr != @gateway_macs return
+    ether type ip iifname . ip daddr @gateway_ipv4 udp dport {{ 53, 67 }} accept
+    ether type ip iifname . ip daddr @gateway_ipv4 tcp dport 53 accept
+    ether type ip6 iifname . ip6 daddr @gateway_ipv6 udp dport 53 accept
+    ether type ip6 iifname . ip6 daddr @gateway_ipv6 tcp dport 53 accept
+}}
+chain check_offer {{
+    oifname . ether saddr != @gateway_macs return
+    ether type ip oifname . ip saddr != @gateway_ipv4 drop comment "forwarded from outside"
+}}
 chain arrival {{
     type filter hook prerouting priority -200
     iifname @untagged ether type {_TAGS} drop
@@ -91,6 +113,7 @@ chain arrival {{
 }}
 chain from_guest {{
     type filter hook forward priority -201
+    iifname @served jump served_out
     iifname vmap @taps_out
 }}
 chain to_guest {{
@@ -101,6 +124,7 @@ chain to_host {{
     type filter hook input priority -200
     iifname "one-*" udp dport {{ 4789, 8472 }} drop comment "no way into other tenants' VXLANs"
     iifname "one-*" meta protocol {_TAGS} drop comment "a second tag would hide that port"
+    iifname @served jump served_out
     iifname vmap @taps_out
 }}
 chain from_host {{
@@ -142,7 +166,7 @@ def render(ruleset: Ruleset, zones: Mapping[str, int]) -> str:
     ``zones`` has the conntrack zone of each bridge.
     """
     ports = {_quoted(tap): port for tap, port in sorted(ruleset["ports"].items())}
-    bridge = [*_sources(ports), *_networks(ruleset), *_peers(ruleset)]
+    bridge = [*_sources(ports), *_gateways(ports), *_networks(ruleset), *_peers(ruleset)]
     for way in ("in", "out"):
         bridge += _direction(ruleset, ports, way)
     pairs = (f"{_quoted(name)} : {zone:d}" for name, zone in zones.items())
@@ -158,7 +182,7 @@ def render(ruleset: Ruleset, zones: Mapping[str, int]) -> str:
 
 
 def sample() -> Ruleset:
-    """Return a rule set with both spoofing filters, and each kind of rule in both directions."""
+    """Return a rule set with a gateway, both spoofing filters, and each kind of rule."""
     ranges = {4: ["192.0.2.1", "192.0.2.9"], 6: ["2001:db8::1", "2001:db8::9"]}
     rules = [
         Rule(is_inbound=is_inbound, protocol=name, spans=spans, addresses=bounds, network=network)
@@ -169,6 +193,7 @@ def sample() -> Ruleset:
     ]
     ips = [first for first, _ in ranges.values()]
     port = Port(bridge="trial", groups=["0"], macs=["02:00:c0:00:02:01"], ips=ips, peers="0_0")
+    port["gateway"] = {"mac": "02:00:c0:00:02:09", "ips": [last for _, last in ranges.values()]}
     return Ruleset(
         ports={"trial-0": port},
         groups={"0": rules},
@@ -197,6 +222,18 @@ def _sources(ports: Mapping[str, Port]) -> Iterator[str]:
         pairs = (f"{tap} . {ip.exploded}" for tap, ip in ips if ip.version == version)
         yield _collection(f"set ipv{version}", f"type ifname . ipv{version}_addr", pairs)
     yield from _targets((tap, int(ip)) for tap, ip in ips if _FAMILIES[ip.version] == "ip6")
+
+
+def _gateways(ports: Mapping[str, Port]) -> Iterator[str]:
+    """Yield the sets of the taps whose network has a gateway, and of that gateway's addresses."""
+    served = {tap: port["gateway"] for tap, port in ports.items() if "gateway" in port}
+    yield _collection("set served", "type ifname", served)
+    macs = (f"{tap} . {_word(gateway['mac'])}" for tap, gateway in served.items())
+    yield _collection("set gateway_macs", "type ifname . ether_addr", macs)
+    ips = [(tap, ip) for tap, gateway in served.items() for ip in gateway["ips"]]
+    for version in _FAMILIES:
+        pairs = (f"{tap} . {_exploded(ip)}" for tap, ip in ips if _version(ip) == version)
+        yield _collection(f"set gateway_ipv{version}", f"type ifname . ipv{version}_addr", pairs)
 
 
 def _targets(addresses: Iterable[tuple[str, int]]) -> Iterator[str]:

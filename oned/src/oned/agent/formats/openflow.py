@@ -24,7 +24,7 @@ from itertools import count, groupby
 
 from oned.agent.errors import Failed
 from oned.agent.protocol.links import CLOSED_VLAN
-from oned.agent.protocol.rulesets import Port, Rule, Ruleset
+from oned.agent.protocol.rulesets import Port, PortGateway, Rule, Ruleset
 
 _TRACK, _MACS, _ARP_MACS, _CLAIMS, _SOURCES = range(240, 245)
 _STATE, _SERVICES, _RULES, _VERDICT, _DELIVER = range(245, 250)
@@ -51,6 +51,11 @@ _QUERY = 130
 _REPORTS = (131, 143)
 _ROUTER_SOLICIT, _ROUTER_ADVERT, _SOLICIT, _ADVERT, _REDIRECT = range(133, 138)
 _DISCOVER = "udp,nw_dst=255.255.255.255,udp_src=68,udp_dst=67"
+_OFFER = "udp,udp_src=67,udp_dst=68"
+_SOLICIT_SERVER = "udp6,ipv6_dst=ff02::1:2,udp_src=546,udp_dst=547"
+_LINK_LOCAL = "fe80::/64"
+_DERIVED = "fe80::ff:fe00:0/ffff:ffff:ffff:ffff:0:ff:ff00:0"
+"""The link-local addresses that are derived from MAC addresses."""
 _VXLAN_PORTS = (4789, 8472)
 _GROUP_MACS = "01:00:00:00:00:00/01:00:00:00:00:00"
 
@@ -134,11 +139,11 @@ def _sources() -> Iterator[_Flow]:
 def _always() -> Iterator[_Flow]:
     """Yield the flows that allow ARP, DHCP, neighbour discovery and MLD in every security group."""
     inbound = [
-        *("arp", "udp,udp_src=67,udp_dst=68", "udp6,ipv6_dst=fe80::/64,udp_src=547,udp_dst=546"),
+        *("arp", _OFFER, "udp6,ipv6_dst=fe80::/64,udp_src=547,udp_dst=546"),
         *_icmp6(_SOLICIT, _ADVERT, _ROUTER_ADVERT, _REDIRECT, _QUERY),
     ]
     outbound = [
-        *("arp", "rarp", _DISCOVER, "udp6,ipv6_dst=ff02::1:2,udp_src=546,udp_dst=547"),
+        *("arp", "rarp", _DISCOVER, _SOLICIT_SERVER),
         *_icmp6(_SOLICIT, _ADVERT, _ROUTER_SOLICIT, also=",nw_ttl=255"),
         *_icmp6(*_REPORTS, also=",nw_ttl=1"),
     ]
@@ -200,23 +205,57 @@ def _port(number: int, port: Port, peers: list[int]) -> Iterator[_Flow]:
         yield _MACS, 1, port_match, _to(_CLAIMS)
 
     if not port["ips"]:
-        yield _CLAIMS, 3, port_match, _to(_STATE)
+        yield _CLAIMS, 5, port_match, _to(_STATE)
         if port.get("is_untagged"):
-            yield _CLAIMS, 4, f"{port_match},vlan_tci=0x1000/0x1000", "drop"
+            yield _CLAIMS, 6, f"{port_match},vlan_tci=0x1000/0x1000", "drop"
     elif not port.get("has_vlans"):
-        yield _CLAIMS, 3, f"{port_match},vlan_tci=0x1000/0x1000", "drop"
+        yield _CLAIMS, 5, f"{port_match},vlan_tci=0x1000/0x1000", "drop"
     for ip in map(ip_address, port["ips"]):
         if isinstance(ip, IPv4Address):
-            yield _SOURCES, 1, f"{port_match},ip,nw_src={ip}", _to(_STATE)
-            yield _SOURCES, 1, f"{port_match},arp,arp_spa={ip}", _to(_STATE)
+            yield _SOURCES, 3, f"{port_match},ip,nw_src={ip}", _to(_STATE)
+            yield _SOURCES, 3, f"{port_match},arp,arp_spa={ip}", _to(_STATE)
         else:
-            yield _SOURCES, 1, f"{port_match},ipv6,ipv6_src={ip}", _to(_STATE)
+            yield _SOURCES, 3, f"{port_match},ipv6,ipv6_src={ip}", _to(_STATE)
             yield (
                 _CLAIMS,
-                2,
+                4,
                 f"{port_match},icmp6,icmpv6_type={_ADVERT},nd_target={ip}",
                 _to(_SOURCES),
             )
+    if "gateway" in port:
+        yield from _gateway(port_match, port["gateway"])
+
+
+def _gateway(port_match: str, gateway: PortGateway) -> Iterator[_Flow]:
+    """Yield the flows that let a tap use its gateway's DHCP and DNS, and offer neither itself."""
+    allow = f"{_set(_ALLOWED, 1)},{_to(_VERDICT)}"
+    mac = _mac(gateway["mac"])
+    sent, offered = (
+        f"{port_match},{_WAY}={_OUT}",
+        f"{port_match},{_WAY}={_IN},dl_src={mac},{_OFFER}",
+    )
+    for match in ("udp,udp_dst=68", "udp6,udp_dst=546", *_icmp6(_ROUTER_ADVERT, _REDIRECT)):
+        yield _STATE, 4, f"{sent},{match}", "drop"
+    yield _STATE, 4, offered, "drop"  # It was forwarded from outside.
+    for ip in map(ip_address, gateway["ips"]):
+        if isinstance(ip, IPv4Address):
+            yield _STATE, 5, f"{offered},nw_src={ip}", allow
+            target, services = (
+                f"nw_dst={ip}",
+                ["udp,udp_dst=53", "tcp,tcp_dst=53", "udp,udp_dst=67"],
+            )
+        else:
+            target, services = f"ipv6_dst={ip}", ["udp6,udp_dst=53", "tcp6,tcp_dst=53"]
+        yield from ((_STATE, 2, f"{sent},dl_dst={mac},{it},{target}", allow) for it in services)
+
+    # A link-local address that is not derived from a MAC address is no other NIC's own.
+    advert = f"{port_match},dl_dst={mac},icmp6,icmpv6_type={_ADVERT}"
+    yield _CLAIMS, 3, f"{advert},nd_target={_DERIVED}", "drop"
+    yield _CLAIMS, 2, f"{advert},ipv6_src={_LINK_LOCAL},nd_target={_LINK_LOCAL}", _to(_SOURCES)
+    yield _SOURCES, 2, f"{port_match},ipv6,ipv6_src={_DERIVED}", "drop"
+    neighbours = _icmp6(_SOLICIT, _ADVERT, also=f",dl_dst={mac}")
+    for match in (_SOLICIT_SERVER, *_icmp6(_ROUTER_SOLICIT, *_REPORTS), *neighbours):
+        yield _SOURCES, 1, f"{port_match},{match},ipv6_src={_LINK_LOCAL}", _to(_STATE)
 
 
 def _peers(group: int, macs: list[str]) -> Iterator[_Flow]:

@@ -28,7 +28,15 @@ class Rule(TypedDict):
     network: str
 
 
+class PortGateway(TypedDict):
+    """The addresses of a network's gateway on that network."""
+
+    mac: str
+    ips: list[str]
+
+
 class _PortOptions(TypedDict, total=False):
+    gateway: PortGateway
     is_on_switch: bool
     has_vlans: bool
     peers: str
@@ -40,6 +48,8 @@ class Port(_PortOptions):
 
     Attributes:
         macs: its allowed sources, like ``ips``; empty without that filter.
+        gateway: that of its network. The guest may always use its DHCP and DNS, also from a random
+            link-local address, and may never answer DHCP or advertise a router itself.
         is_on_switch: its bridge is one of Open vSwitch.
         has_vlans: its network names VLANs that the guest tags itself.
         peers: a key of the rule set's ``peers``. Everything from those MAC addresses is let in.
