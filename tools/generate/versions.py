@@ -29,7 +29,8 @@ EDITS: dict[str, list[Edit]] = {
     ],
     "docs/reference/requirements.md": [(re.escape(_HEADER) + r"(\|.*\n)*", _HEADER + _ROWS)],
     "docs/reference/host-setup.md": _mentions(
-        oldest.PYTHON, oldest.LIBVIRT, oldest.QEMU, oldest.NFTABLES, oldest.UTIL_LINUX
+        *(oldest.PYTHON, oldest.LIBVIRT, oldest.QEMU, oldest.NFTABLES, oldest.UTIL_LINUX),
+        *(oldest.DNSMASQ, oldest.KEEPALIVED),
     ),
     "docs/reference/vm-backups.md": _mentions(oldest.PYTHON, oldest.RESTIC),
     "docs/how-to/back-up-vms.md": _mentions(oldest.RESTIC),
