@@ -8,6 +8,7 @@ from typing import NoReturn
 
 from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.facets.bridges import Interface
+from oned.agent.protocol.gateways import Gateway
 from oned.agent.protocol.rulesets import Ruleset
 from oned.agent.system import Signal
 from proof.sim.cloud.ceph import RbdImage
@@ -109,6 +110,9 @@ class Hypervisor:
         self.halts_and_resumes = 0
         self.boots = 0
         self.ruleset: Ruleset | None = None
+        self.gateways: dict[str, tuple[float, Gateway]] = {}
+        """The gateways that it runs by ID, each with the time of its start."""
+        self.protected: list[str] = []
         self.switch = Switch()
         self.power_switch: Callable[[], None] = self.lose_power
         self.files.make_directory(DATASTORES)
@@ -124,6 +128,7 @@ class Hypervisor:
         for domain in list(self.domains.values()):
             self.stop(domain)
         self.ruleset = None
+        self.gateways.clear()
         self.switch.restart()
         self.observer.changed(DATASTORES)
 

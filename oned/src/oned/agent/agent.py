@@ -21,6 +21,7 @@ from oned.agent.execution.journal import Journal
 from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import Mounts
 from oned.agent.facets.devices import DEVICES
+from oned.agent.gateways.reconciler import Reconciler
 from oned.agent.guests import machines, variables
 from oned.agent.network.rule_keeper import RuleKeeper
 from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, footprints
@@ -49,6 +50,7 @@ class Agent:
         self._leader = LeaderToken(system, journal.directory(system), token)
         self._mounts = Mounts(system)
         self._rules = RuleKeeper(system, self._leader)
+        self._gateways = Reconciler(system, self._leader)
 
     async def accept(self) -> None:
         """Create the journal's directories, and store the token that identifies this leader by its
@@ -119,7 +121,7 @@ class Agent:
         await record.finish(result)
         return result
 
-    async def ask(self, query: Query) -> Result:  # noqa: PLR0912  # one for each kind
+    async def ask(self, query: Query) -> Result:  # noqa: C901, PLR0912  # one for each kind
         """Pass a query to the handler for its kind, and return the result.
 
         ``Failed`` and ``Unavailable`` become a result with the outcome ``failed``.
@@ -130,6 +132,8 @@ class Agent:
                 return await guest_commands.status(self._mounts, query)
             if query["query"] == "enforce":
                 return await self._rules.enforce(query)
+            if query["query"] == "gateways":
+                return await self._gateways.keep(query)
             if query["query"] == "group-lock":
                 return await group_locks.answer(self._system, self._leader.token["history"], query)
             if query["query"] == "footprints":
@@ -161,7 +165,9 @@ class Agent:
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
         """Yield a report on the host now, at each interval, and when its domains change."""
-        reporter = Reporter(self._mounts, self._leader, datastores, lambda: self._rules.serial)
+        reporter = Reporter(
+            self._mounts, self._leader, datastores, self._gateways, lambda: self._rules.serial
+        )
         return reporter.stream(hypervisor, interval_seconds)
 
 

@@ -13,6 +13,7 @@ from oned.agent.execution.attempt import clock
 from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
 from oned.agent.facets.tpms import TPMS
+from oned.agent.gateways.reconciler import Reconciler
 from oned.agent.guests import halts, variables
 from oned.agent.guests.watch import DomainWatch
 from oned.agent.network.firewall import Restorer
@@ -37,10 +38,12 @@ class Reporter:
         mounts: Mounts,
         leader: LeaderToken,
         datastores: str,
+        gateways: Reconciler,
         ruleset: Callable[[], int | None] = lambda: None,
     ) -> None:
         """``ruleset`` returns the serial of the firewall's rule set that is kept loaded."""
         self._ruleset = ruleset
+        self._gateways = gateways
         self._system = mounts.system
         self._mounts = mounts
         self._leader = leader
@@ -53,10 +56,11 @@ class Reporter:
     async def stream(
         self, hypervisor: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
-        """Yield a report now, at each interval, and when the domains change or the rules fail.
+        """Yield a report now, at each interval, when domains or gateways change or rules fail.
 
-        Between reports, resume guests that a full disk has paused, and reload the firewall rules
-        after a restart of Open vSwitch. Raises ``Stale`` once the host has accepted a newer leader.
+        Between reports, resume guests that a full disk has paused, reload the firewall rules after
+        a restart of Open vSwitch, and restart the keeper of gateways. Raises ``Stale`` once the
+        host has accepted a newer leader.
         """
         watch = DomainWatch(self._system)
         is_first = True
@@ -72,12 +76,14 @@ class Reporter:
             while clock() < due:
                 await asyncio.sleep(min(_WATCH_SECONDS, interval_seconds))
                 self._restorer.poll()
+                self._gateways.poll()
                 await self._resumer.resume_next(last)
                 if await watch.may_have_changed():
                     report = await self._complete(host)
                     if any(report.get(key) != last.get(key) for key in ("domains", "halted")):
                         yield (last := report)
-                if "ruleset" in last and self._ruleset() is None:
+                has_lost_rules = "ruleset" in last and self._ruleset() is None
+                if has_lost_rules or last.get("gateways", {}) != self._gateways.statuses():
                     yield (last := await self._complete(host))
                 if last["problems"] or last["warnings"] != host["warnings"]:
                     due = min(due, clock() + _RECHECK_SECONDS)
@@ -110,11 +116,13 @@ class Reporter:
         self._swtpm = "NO" if await self._system.facet(TPMS).fault(datastores) else "YES"
 
     async def _complete(self, host: Report) -> Report:
-        """Return a copy of the report ``host`` with the VM directories, domains and rule set.
+        """Return a copy of the report ``host`` with the directories, domains, rules and gateways.
 
         If libvirt does not answer, ``domains`` is None and the error is among the problems.
         """
         report = host.copy()
+        if gateways := self._gateways.statuses():
+            report["gateways"] = gateways
         if (serial := self._ruleset()) is not None:
             report["ruleset"] = serial
         report["directories"], shared, errors = await directories.find_all(

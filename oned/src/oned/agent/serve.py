@@ -19,7 +19,9 @@ from typing import Any
 from oned.agent import timeout_factors
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale, TakenOver
+from oned.agent.execution.attempt import clock
 from oned.agent.linux import Linux
+from oned.agent.linux.keeper import mailbox
 from oned.agent.protocol import Result, wire
 from oned.agent.system import System
 
@@ -28,6 +30,10 @@ SILENCE_SECONDS = 60
 
 A leader pings more often than this. sshd alone may take hours to notice a broken connection.
 """
+_QUIET_SECONDS = 3.5
+"""After this long without a request, the agent asks for one if the keeper of gateways wants it."""
+_INTRODUCTION_SECONDS = 15
+"""A new leader that has not sent the host's gateways within this time agrees with its report."""
 CALLS_MAX = 4096
 UNSENT_BYTES_MAX = 16 * wire.REPLY_BYTES_MAX
 
@@ -48,6 +54,9 @@ class Server:
         self._replies = replies
         self._orders: dict[int, asyncio.Task[None]] = {}
         self._other_calls: dict[int, asyncio.Task[None]] = {}
+        self._quiet: asyncio.TimerHandle | None = None
+        self._vouches_from = clock() + _INTRODUCTION_SECONDS
+        """From then on, a request tells the keeper that the host's gateways are still wanted."""
 
     async def serve(self) -> None:
         """Handle requests until the leader is gone, then wait for the running orders.
@@ -58,7 +67,10 @@ class Server:
         try:
             while request := await self._read():
                 self._receive(request)
+                self._note_leader()
         finally:
+            if self._quiet:
+                self._quiet.cancel()
             self._replies.close()
             for task in self._other_calls.values():
                 task.cancel()
@@ -68,6 +80,20 @@ class Server:
     def ask_for_ping(self) -> None:
         """Have the leader send something, so that a restored zone can see whether it is alive."""
         self._send({"id": 0, "wants_ping": True})
+
+    def _note_leader(self) -> None:
+        """Tell the keeper of gateways that the leader was heard, and wait for the next silence."""
+        if clock() >= self._vouches_from:
+            mailbox.note_leader()
+        if self._quiet:
+            self._quiet.cancel()
+        self._quiet = asyncio.get_running_loop().call_later(_QUIET_SECONDS, self._break_silence)
+
+    def _break_silence(self) -> None:
+        """Ask for a ping if the keeper wants one. A large zone pings its idle hosts rarely."""
+        if mailbox.WANTS_LEADER.exists():
+            self.ask_for_ping()
+        self._quiet = asyncio.get_running_loop().call_later(1, self._break_silence)
 
     async def _read(self) -> Any:
         """Return the next request, or None if the leader has disconnected or timed out."""
@@ -133,7 +159,11 @@ class Server:
         if name == "run":
             return await self._agent.run(arguments["order"], progress)
         if name == "ask":
-            return await self._agent.ask(arguments["query"])
+            result = await self._agent.ask(arguments["query"])
+            if arguments["query"]["query"] == "gateways" and result["outcome"] == "done":
+                self._vouches_from = 0
+                mailbox.note_leader()
+            return result
         if name == "reports":
             sent = None
             async for report in self._agent.reports(**arguments):

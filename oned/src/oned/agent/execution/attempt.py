@@ -63,6 +63,11 @@ class Attempt:
     _restart: _Restart = field(default_factory=_Restart, init=False)
 
     @property
+    def history(self) -> str:
+        """The history of the zone that gave the order."""
+        return self.entry["history"]
+
+    @property
     def is_overdue(self) -> bool:
         """Whether the order's timeout has passed since ``began`` and the last restart."""
         since = self.began if self._restart.at is None else self._restart.at

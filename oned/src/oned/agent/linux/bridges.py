@@ -43,7 +43,7 @@ def exists(name: str) -> bool:
 
 async def require_links() -> None:
     """Raise ``Failed`` unless the agent can run ``ip link`` with sudo."""
-    await _link(None, "show", "dev", "lo")
+    await link(None, "show", "dev", "lo")
 
 
 async def require_switch() -> None:
@@ -84,7 +84,7 @@ class _Bridges:
         return sorted(path.name for path in (_INTERFACES / bridge).glob("brif/*"))
 
     async def create_bridge(self, name: str, lock: Lock) -> None:
-        await _link(lock, "add", "name", name, "type", "bridge")
+        await link(lock, "add", "name", name, "type", "bridge")
 
     async def create_uplink(self, uplink: Uplink, lock: Lock) -> None:
         """Create the VLAN or VXLAN device that ``uplink`` describes, which connects a bridge to
@@ -99,22 +99,22 @@ class _Bridges:
             device = ["type", "vxlan", "local", addresses[0]]
         else:
             raise Failed(f"PHYDEV {phydev} has no IP address, which VXLAN_TEP = local_ip needs")
-        await _link(lock, "add", "name", uplink["name"], *device, *uplink["options"])
+        await link(lock, "add", "name", uplink["name"], *device, *uplink["options"])
 
     async def set_master(self, name: str, bridge: str, lock: Lock) -> None:
         """Add an interface to a Linux bridge, or remove it from its bridge if ``bridge`` is ""."""
-        await _link(lock, "set", "dev", name, *(("master", bridge) if bridge else ("nomaster",)))
+        await link(lock, "set", "dev", name, *(("master", bridge) if bridge else ("nomaster",)))
 
     async def set_up(self, name: str, lock: Lock) -> None:
         """Bring a network interface up."""
-        await _link(lock, "set", "dev", name, "up")
+        await link(lock, "set", "dev", name, "up")
 
     async def set_mtu(self, name: str, mtu: int, lock: Lock) -> None:
-        await _link(lock, "set", "dev", name, "mtu", str(mtu))
+        await link(lock, "set", "dev", name, "mtu", str(mtu))
 
     async def delete(self, name: str, lock: Lock) -> None:
         """Delete a network interface, such as a Linux bridge or a VLAN device."""
-        await _link(lock, "delete", "dev", name)
+        await link(lock, "delete", "dev", name)
 
     async def switch_ports(self, bridge: str) -> list[str]:
         return (await vsctl(None, "list-ports", bridge)).split()
@@ -195,7 +195,7 @@ def _inspect(name: str) -> Interface | None:
     return Interface(kind[1] if kind else "", master, mtu, bool(flags & _IFF_UP))
 
 
-async def _link(lock: Lock | None, *arguments: str) -> None:
+async def link(lock: Lock | None, *arguments: str) -> None:
     """Run ``ip link`` with sudo."""
     await _sudo(lock, ALLOW_SUDO, "ip", "link", *arguments)
 

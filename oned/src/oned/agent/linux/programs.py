@@ -85,6 +85,7 @@ async def run(
     *arguments: str,
     text: str = "",
     variables: Mapping[str, str] | None = None,
+    directory: str | None = None,
     stdin: int | None = None,
     stdout: int = asyncio.subprocess.PIPE,
     lock: Lock | None = None,
@@ -98,6 +99,7 @@ async def run(
         arguments: every user of the host can see these.
         text: its input, which may be secret.
         variables: additions to its environment, which may be secret too.
+        directory: its working directory.
         stdin: a descriptor to read instead of ``text``.
         stdout: a descriptor to write to.
         lock: a lock for it to inherit.
@@ -125,6 +127,7 @@ async def run(
                 stderr=asyncio.subprocess.PIPE,
                 pass_fds=[lock.descriptor] if isinstance(lock, FileLock) else [],
                 env={**os.environ, "LC_ALL": "C.UTF-8", "LANGUAGE": "", **(variables or {})},
+                cwd=directory,
                 umask=0o077,
                 start_new_session=True,
             )

@@ -6,6 +6,7 @@ network's settings for its bridge.
 Begin reading here: an action calls ``before`` and ``after`` around adding a NIC, and ``clean``
 after removing it.
 
+actor      the caller of these steps
 backend    these steps for each kind of network
 segment    a bridge that several VMs share, and its stored settings
 bridge     Linux bridges and Open vSwitch
@@ -24,6 +25,7 @@ from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.tuning import TUNING
 from oned.agent.findings import networks
 from oned.agent.network import firewall
+from oned.agent.network.actor import Actor
 from oned.agent.network.backend import Backend, Bridged, Switched
 from oned.agent.network.bridge import LinuxBridge
 from oned.agent.network.diagnosis import Survey
@@ -40,21 +42,21 @@ BACKENDS = {
 """The network backends, by a network's VN_MAD."""
 
 
-async def before(attempt: Attempt, nics: Sequence[Nic]) -> None:
+async def before(attempt: Actor, nics: Sequence[Nic]) -> None:
     """Load the firewall rules and prepare the bridges of NICs, before their taps are created."""
     await firewall.require(attempt.system, nics)
     for nic in nics:
         await _backend(nic).before(attempt, nic)
 
 
-async def after(attempt: Attempt, nics: Sequence[Nic]) -> None:
+async def after(attempt: Actor, nics: Sequence[Nic]) -> None:
     """Ensure that the NICs' firewall rules are loaded, and set their taps' VLANs and MTU."""
     await firewall.require(attempt.system, nics)
     for nic in nics:
         await _backend(nic).after(attempt, nic)
 
 
-async def clean(attempt: Attempt, nics: Iterable[Nic]) -> None:
+async def clean(attempt: Actor, nics: Iterable[Nic]) -> None:
     """Clean up after NICs whose taps are gone: remove their reserved ports, and any VLAN or
     VXLAN bridge now unused.
     """
@@ -62,9 +64,7 @@ async def clean(attempt: Attempt, nics: Iterable[Nic]) -> None:
         await _backend(nic).clean(attempt, nic)
 
 
-async def update(
-    attempt: Attempt, nics: Iterable[Nic], former: Mapping[str, Uplink | None]
-) -> None:
+async def update(attempt: Actor, nics: Iterable[Nic], former: Mapping[str, Uplink | None]) -> None:
     """Apply new network settings to existing taps. ``former`` has the old uplinks, by tap."""
     for nic in nics:
         await _backend(nic).before(attempt, nic, former.get(nic["tap"]))

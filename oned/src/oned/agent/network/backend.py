@@ -11,10 +11,10 @@ from contextlib import asynccontextmanager, suppress
 
 from oned.agent import files
 from oned.agent.errors import Failed
-from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.bridges import BRIDGES
 from oned.agent.findings import networks
 from oned.agent.network import firewall, uplinks
+from oned.agent.network.actor import Actor
 from oned.agent.network.bridge import LinuxBridge, OpenVSwitch
 from oned.agent.network.diagnosis import Survey
 from oned.agent.network.segment import Segment, directory
@@ -29,7 +29,7 @@ class Backend:
     Each step may be repeated, and ``clean`` may run without the others.
     """
 
-    async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:  # noqa: ARG002
+    async def before(self, attempt: Actor, nic: Nic, former: Uplink | None = None) -> None:  # noqa: ARG002
         """Prepare the host before libvirt creates the NIC's tap.
 
         When a network's settings are updated, ``former`` is its previous uplink. The base class
@@ -40,10 +40,10 @@ class Backend:
             if bridge and bridge.kind != "bridge":
                 raise Failed(_cannot_filter(nic["bridge"]))
 
-    async def after(self, attempt: Attempt, nic: Nic) -> None:
+    async def after(self, attempt: Actor, nic: Nic) -> None:
         """Configure the NIC's tap after libvirt has created it. The base class does nothing."""
 
-    async def clean(self, attempt: Attempt, nic: Nic) -> None:
+    async def clean(self, attempt: Actor, nic: Nic) -> None:
         """Remove the host's setup that only this NIC needed, once its tap is gone.
 
         The base class does nothing.
@@ -79,7 +79,7 @@ class Bridged(Backend):
     def __init__(self, kind: type[LinuxBridge]) -> None:
         self._kind = kind
 
-    async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
+    async def before(self, attempt: Actor, nic: Nic, former: Uplink | None = None) -> None:
         """Create the NIC's bridge and attach its uplink, replacing the ``former`` one if needed."""
         if "link" not in nic and not nic["phydev"]:
             await self._kind(attempt, nic["bridge"], attempt.lock).create(())
@@ -87,13 +87,13 @@ class Bridged(Backend):
         async with self._segment(attempt, nic) as segment:
             await segment.connect(nic.get("link") or uplinks.plain(nic), nic["tap"], former)
 
-    async def after(self, attempt: Attempt, nic: Nic) -> None:
+    async def after(self, attempt: Actor, nic: Nic) -> None:
         """Set the VLAN tags and MTU of the NIC's tap, if the order has its network's settings."""
         if "link" in nic:
             async with self._segment(attempt, nic) as segment:
                 await segment.configure(nic)
 
-    async def clean(self, attempt: Attempt, nic: Nic) -> None:
+    async def clean(self, attempt: Actor, nic: Nic) -> None:
         """Delete the NIC's bridge and its VLAN or VXLAN device, if the bridge is now unused and no
         network keeps it.
 
@@ -122,7 +122,7 @@ class Bridged(Backend):
         ]
 
     @asynccontextmanager
-    async def _segment(self, attempt: Attempt, nic: Nic) -> AsyncIterator[Segment]:
+    async def _segment(self, attempt: Actor, nic: Nic) -> AsyncIterator[Segment]:
         """Lock the host's bridges, and yield the NIC's bridge with its stored settings.
 
         One lock covers all bridges, because an uplink may move between two.
@@ -142,7 +142,7 @@ class Switched(Bridged):
     def __init__(self) -> None:
         super().__init__(OpenVSwitch)
 
-    async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
+    async def before(self, attempt: Actor, nic: Nic, former: Uplink | None = None) -> None:
         """Prepare the bridge. For a filtered NIC without a tap, also add its port and rules."""
         await super().before(attempt, nic, former)
         if await self._has_only_a_port(attempt, nic):
@@ -152,7 +152,7 @@ class Switched(Bridged):
             async with self._segment(attempt, nic) as segment:
                 await segment.tag(nic)
 
-    async def clean(self, attempt: Attempt, nic: Nic) -> None:
+    async def clean(self, attempt: Actor, nic: Nic) -> None:
         """Try to remove the port of a filtered NIC whose tap is gone, then clean up the bridge.
 
         The filter later removes the patch ports of such a tap, and its own port if that remains.
@@ -163,7 +163,7 @@ class Switched(Bridged):
                 await attempt.system.facet(BRIDGES).remove_port(nic["tap"], attempt.lock)
         await super().clean(attempt, nic)
 
-    async def _has_only_a_port(self, attempt: Attempt, nic: Nic) -> bool:
+    async def _has_only_a_port(self, attempt: Actor, nic: Nic) -> bool:
         """Return True if the NIC is filtered, and no device has its tap's name.
 
         After a restore of the zone, an existing tap of this name may be another tenant's.

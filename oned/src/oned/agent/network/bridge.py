@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from oned.agent.errors import Failed
-from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.bridges import BRIDGES
 from oned.agent.findings.topology import Topology
+from oned.agent.network.actor import Actor
+from oned.agent.protocol.gateways import PORT_PREFIX
 from oned.agent.protocol.links import filter_port, switch_port
 from oned.agent.system import Lock
 
@@ -19,7 +20,7 @@ class LinuxBridge:
     FILTER = "nft"
     """The program that applies security groups."""
 
-    def __init__(self, attempt: Attempt, name: str, lock: Lock) -> None:
+    def __init__(self, attempt: Actor, name: str, lock: Lock) -> None:
         self.attempt = attempt
         self.name = name
         self.lock = lock
@@ -125,11 +126,11 @@ class OpenVSwitch(LinuxBridge):
     async def _exists(self, port: str) -> bool:
         """Return False for the port of a missing tap or a firewall's patch port, else True.
 
-        Only taps are looked up, because bonds and patch ports never have an interface.
+        Only taps and gateways' ports are looked up: bonds and patch ports have no interface.
         """
         if port in (switch_port(tap := port.rpartition("+")[0]), filter_port(tap)):
             return False
-        return not port.startswith("one-") or bool(await self.host.inspect(port))
+        return not port.startswith(("one-", PORT_PREFIX)) or bool(await self.host.inspect(port))
 
     async def add(self, port: str) -> None:
         await self.host.add_port(self.name, port, self.lock)

@@ -16,8 +16,8 @@ from typing import TypedDict
 
 from oned.agent import files
 from oned.agent.errors import Failed
-from oned.agent.execution.attempt import Attempt
 from oned.agent.network import uplinks
+from oned.agent.network.actor import Actor
 from oned.agent.network.bridge import LinuxBridge
 from oned.agent.protocol import Nic
 from oned.agent.protocol.links import ETHERNET_MTU, Link, Uplink, switch_port
@@ -29,7 +29,7 @@ class _Record(TypedDict):
     expected: list[str]
 
 
-def directory(attempt: Attempt) -> str:
+def directory(attempt: Actor) -> str:
     """Return the directory of the bridges' records."""
     return f"{attempt.system.home}/journal/bridges"
 
@@ -42,7 +42,7 @@ class Segment:
         self._bridge = bridge
         self._path = path
         self._stored = stored
-        self._history = bridge.attempt.entry["history"]
+        self._history = bridge.attempt.history
         record: _Record = json.loads(stored or '{"history": "", "links": {}, "expected": []}')
         self._links = record["links"]
         self._expected = set(record["expected"])

@@ -85,7 +85,16 @@ SUDO_IP = SudoRule("ip", "/usr/sbin/ip link *, /usr/bin/ip link *", "bridges, VL
 SUDO_NFT = SudoRule("nft", "/usr/sbin/nft -f -, /usr/sbin/nft -c -f -", "security groups")
 SUDO_OVS = SudoRule("ovs", "/usr/bin/ovs-vsctl -t 20 -- *", "Open vSwitch")
 SUDO_OFCTL = SudoRule("ofctl", "/usr/bin/ovs-ofctl", "security groups on Open vSwitch")
-SUDO_RULES = (SUDO_IP, SUDO_NFT, SUDO_OVS, SUDO_OFCTL)
+KEEPER_ARGUMENTS = ("-BES", "-m", "oned.agent.linux.keeper")
+SUDO_GATEWAYS = SudoRule(
+    "gateways",
+    ", ".join(
+        f"{it}/python3 {' '.join(KEEPER_ARGUMENTS)}" for it in ("/usr/bin", "/usr/local/bin")
+    ),
+    "gateways, which like the group libvirt lets the user become root",
+)
+"""The keeper is part of the agent, whose files the user owns."""
+SUDO_RULES = (SUDO_IP, SUDO_NFT, SUDO_OVS, SUDO_OFCTL, SUDO_GATEWAYS)
 
 QEMU_CONF = "/etc/libvirt/qemu.conf"
 

@@ -1,15 +1,18 @@
 """Hosts that do nothing and always succeed, for trials without a hypervisor.
 
-They keep no state, because a new leader would not have it. So they never claim to know which
-domains run, and a VM stays in the state that its last operation left it in. They report no usage:
-the leader derives that from their VMs and images (``oned.resources.usage.simulation``).
+They keep no state beyond a connection, because a new leader would not have it. So they never claim
+to know which domains run, and a VM stays in the state that its last operation left it in. They
+report no usage: the leader derives that from their VMs and images
+(``oned.resources.usage.simulation``).
 """
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 
 from oned.agent.protocol import Order, Query, Report, Result, Token
 from oned.agent.protocol.backups import DUMMY_SOURCE
+from oned.agent.protocol.gateways import KeepGateways, Status
 from oned.agent.protocol.guests import Ending
 from oned.agent.protocol.inventory import Device, Inventory, Node
 from oned.agent.protocol.marketplaces import PRETENDED_MD5
@@ -71,6 +74,8 @@ class DummyDriver:
 class DummyConnection:
     def __init__(self, host: str) -> None:
         self._host = host
+        self._gateways: dict[str, Status] = {}
+        self._changed = asyncio.Event()
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
         """Return a made-up successful result for an order, for some actions after a delay."""
@@ -100,19 +105,37 @@ class DummyConnection:
         if query["query"] == "survey-vms":
             page = Page(directories=[], domains=[], unlisted=[], errors={}, next="")
             return Result(outcome="done", details={**page})
+        if query["query"] == "gateways":
+            return self._keep_gateways(query)
         if query["query"] == "command":
             await asyncio.sleep(_COMMAND_SECONDS)
             ending = Ending(code="0", stdout=[], stderr=[], is_truncated=False)
             return Result(outcome="done", details={**ending})
         return Result(outcome="done", space=_SPACE.copy())
 
+    def _keep_gateways(self, query: KeepGateways) -> Result:
+        """Note the wanted gateways, and confirm them. One of rank 0 or without a peer is active."""
+        kept = {key: it for key, it in self._gateways.items() if key in query["wanted"]}
+        for gateway in query["gateways"]:
+            is_active = gateway["rank"] == 0 or gateway["peer"] is None
+            kept[str(gateway["id"])] = Status(
+                generation=gateway["generation"],
+                role="active" if is_active else "standby",
+                reason="",
+            )
+        if kept != self._gateways:
+            self._gateways = kept
+            self._changed.set()
+        return Result(outcome="done", details={"gateways": kept})
+
     async def reports(
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncIterator[Report]:
-        """Yield the same report of an idle host now and at each interval."""
+        """Yield the report of an idle host now, at each interval, and when its gateways change."""
         del datastores
         while True:
-            yield Report(
+            self._changed.clear()
+            report = Report(
                 total_cpu=_CPU,
                 used_cpu=0,
                 total_memory_kb=_MEMORY_KB,
@@ -128,7 +151,12 @@ class DummyConnection:
                     received=0, sent=0, clock_ms=0, age_seconds=0, domains={}, nodes=_IDLE_NODES
                 ),
             )
-            await asyncio.sleep(interval_seconds)
+            if self._gateways:
+                report["gateways"] = self._gateways
+            yield report
+            with suppress(TimeoutError):
+                async with asyncio.timeout(interval_seconds):
+                    await self._changed.wait()
 
     def close(self) -> None:
         """Do nothing: there is nothing to close."""
