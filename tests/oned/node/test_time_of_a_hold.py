@@ -39,7 +39,7 @@ def freeze(zone, *names):
 
         node.peer_events.frame_received = filtered
     for name in names:
-        zone.apis[name].internals.dispatcher.answer = lambda _envelope: asyncio.Future()
+        zone.apis[name].internals.dispatcher.answer = lambda _envelope: asyncio.Event().wait()
 
 
 async def timed(work):
