@@ -126,6 +126,8 @@ _METHODS = {
     "vn.rm_ar": "Remove address range",
     "vn.update_ar": "Edit address range",
     "vntemplate.instantiate": "Create",
+    "vrouter.addforward": "Add forward",
+    "vrouter.delforward": "Remove forward",
     "vrouter.instantiate": "Create VMs",
     "zone.acceptclock": "Accept the leader's clock",
     "zone.adoptkey": "Change the zone's key",

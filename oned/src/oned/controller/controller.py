@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, cast
 
-from oned.agent.protocol import Query, Result, Token
+from oned.agent.protocol import Query, Report, Result, Token
 from oned.base.constants import LEVEL
 from oned.base.errors import NotLeader
 from oned.controller import (
@@ -16,6 +16,7 @@ from oned.controller import (
     checker,
     comparer,
     firewalls,
+    gateways,
     journal_cleaner,
     leap_recorder,
     maintainer,
@@ -60,6 +61,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.hooks.queue import QUEUE
 from oned.resources.hosts import fences
 from oned.resources.hosts.fences import FENCES
+from oned.resources.hosts.gateway_placements import State as GatewayState
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
 from oned.resources.trust.methods import SCAN
@@ -99,6 +101,7 @@ FOLLOWED = frozenset(
         QUEUE.name,
         *network_updater.TABLES,
         *firewalls.TABLES,
+        *gateways.TABLES,
         *checker.TABLES,
         *agenda.TABLES,
     }
@@ -134,8 +137,8 @@ class _Leadership:
         self._planner = planner.Planner(changes, self._offers, tasks)
         self.host_fencer = HostFencer(changes, self._offers, tasks, host_probe)
         self._firewalls = firewalls.Firewalls(changes, links, tasks)
-        reported = self._firewalls.follow_report
-        self._monitor = Monitor(changes, links, tasks, self.host_fencer, reported)
+        self.gateways = gateways.Gateways(changes, links, tasks)
+        self._monitor = Monitor(changes, links, tasks, self.host_fencer, self._reported)
         self.checker = checker.Checker(
             changes, links, tasks, self._monitor, shell, is_automatic=checks_hosts
         )
@@ -186,6 +189,7 @@ class _Leadership:
             self._scheduler.follow(*row)
         self.host_fencer.is_loaded = True
         self._tasks.start("firewalls", self._firewalls.load)
+        self._tasks.start("gateway placements", self.gateways.run)
         self._tasks.start("new VMs", self._scheduler.place_new)
         self._tasks.start("scheduling windows", self._scheduler.close_windows)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
@@ -215,6 +219,8 @@ class _Leadership:
         after = change.after or {}
         if change.table in checker.TABLES:
             self.checker.row_changed(change)
+        if change.table in gateways.TABLES:
+            self.gateways.follow(change)
         if change.table == _VMS:
             self._networks.vm_changed(int(change.key or 0))
             self._backups.zone_changed()
@@ -261,6 +267,11 @@ class _Leadership:
         elif change.table in (orders.TABLE, _HOSTS, _DATASTORES):
             self._follow(change.table, change.key, str(after.get("body", "")))
 
+    def _reported(self, host_id: int, report: Report) -> None:
+        """Pass a host's report to the loops that keep its rules and gateways current."""
+        self._firewalls.follow_report(host_id, report)
+        self.gateways.follow_report(host_id, report)
+
     def _wake_queues(self) -> None:
         """Wake the loops whose work may have waited for the comparison with the hosts."""
         self.rosters.wake()
@@ -298,6 +309,7 @@ class _Leadership:
             self.host_fencer.follow_host(oid, host)
             self.checker.follow_host(oid, host)
             self.rosters.follow_host(oid, host)
+            self.gateways.follow_host(oid, host)
             self._offers.put_host(oid, host)
         else:
             oid = int(key or 0)
@@ -403,6 +415,10 @@ class Controller:
     def fencing(self) -> Summary:
         """Return the figures of host fencing for metrics; all zero unless the loops are running."""
         return self._leadership.host_fencer.summary() if self._leadership else Summary()
+
+    def gateway_states(self) -> Mapping[GatewayState, int]:
+        """Count the gateways in each state, for metrics; none unless the loops are running."""
+        return self._leadership.gateways.states() if self._leadership else {}
 
     async def close(self) -> None:
         """Stop the loops. Hosts continue the orders that they have."""

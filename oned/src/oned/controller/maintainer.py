@@ -12,6 +12,7 @@ from oned.base.errors import NotLeader
 from oned.controller.rescheduler import PAUSE_SECONDS
 from oned.controller.scheduler import PAUSE_FACTOR, RETRY_SECONDS
 from oned.model.calls.failures import Failure
+from oned.resources.hosts.gateway_placements import PLACEMENTS
 from oned.resources.hosts.maintenance import MAINTENANCES, Maintenance
 from oned.resources.vms.scheduler import emptying, rescheduling
 from oned.resources.vms.scheduler.departures import Departures
@@ -20,7 +21,7 @@ from oned.transactions.changes import Changes
 from oned.transactions.slicing import finish
 
 TABLE = MAINTENANCES.name
-_WATCHED = (TABLE, "vm_pool", "host_pool", "datastore_pool", "placements")
+_WATCHED = (TABLE, "vm_pool", "host_pool", "datastore_pool", "placements", PLACEMENTS.name)
 
 _log = structlog.get_logger()
 
@@ -59,6 +60,8 @@ class Maintainer:
     async def _advance(self, row: Maintenance) -> None:
         """Begin as many moves as the host's limit allows, and end the round if it is complete."""
         changes = self._changes
+        if changes.read(emptying.awaits_gateways, row):
+            return
         if row.host_id in changes.read(rescheduling.busy_hosts):
             return
         departures = Departures(self._offers, row.host_id)

@@ -1,7 +1,7 @@
-"""Metrics of orders and host fencing. Their names are stable: see ``docs/reference/metrics.md``."""
+"""Metrics of orders, host fencing and gateways. ``docs/reference/metrics.md`` lists them."""
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
 from prometheus_client import CollectorRegistry, Gauge
@@ -9,6 +9,7 @@ from prometheus_client import CollectorRegistry, Gauge
 from oned.base.errors import OnedError
 from oned.controller.host_fencing import Summary
 from oned.resources.hosts.fences import Phase
+from oned.resources.hosts.gateway_placements import State
 
 
 class Metrics:
@@ -21,6 +22,8 @@ class Metrics:
         fencing: Callable[[], Summary] = Summary,
         hook_backlogs: Callable[[], Iterable[int]] = tuple,
         is_disabled: Callable[[], bool] = bool,
+        *,
+        gateways: Callable[[], Mapping[State, int]] = dict,
     ) -> None:
         """Register the gauges in ``registry``. Each scrape gets their values from the callbacks."""
 
@@ -81,3 +84,16 @@ class Metrics:
 
         for phase in Phase:
             fenced.labels(phase.lower()).set_function(partial(count, phase))
+        by_state = Gauge(
+            "oned_gateways",
+            "Gateways by state: starting, running, no_standby or down; 0 on a follower.",
+            ["state"],
+            registry=registry,
+        )
+
+        def count_gateways(state: State) -> int:
+            """Return the number of gateways in this state."""
+            return gateways().get(state, 0)
+
+        for state in State:
+            by_state.labels(state.lower()).set_function(partial(count_gateways, state))

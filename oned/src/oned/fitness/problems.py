@@ -580,6 +580,22 @@ NETWORK_FULL = Problem(
     "Add or enlarge an address range, or release addresses.",
 )
 
+GATEWAY_DOWN = Problem(
+    "gateway_down",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "No host is known to run a gateway, so its network lacks DHCP, DNS and a way out",
+    "Repair the cause, which 'onevrouter show' names, or enable or 'onehost prepare' a host.",
+)
+
+GATEWAY_STANDBY = Problem(
+    "gateway_standby",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "A gateway has no standby, or lacks its latest settings. A notice if there is only one host",
+    "Repair the cause, which 'onevrouter show' names, or enable or 'onehost prepare' a host.",
+)
+
 DATASTORE_FULL = Problem(
     "datastore_full",
     Severity.DEGRADED,

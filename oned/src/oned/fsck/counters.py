@@ -10,6 +10,7 @@ from oned.model.tables.repairs import RaiseCounter
 
 _USES = (
     ("acl", "acl", "oid"),
+    ("gateway_forwards", "gateway_forwards", "id"),
     ("hook_queue", "hook_queue", "oid"),
     (
         "open_orders",

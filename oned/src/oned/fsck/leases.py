@@ -29,6 +29,7 @@ class _Range(NamedTuple):
     first: int
     size: int
     is_shared: bool
+    first_ip: int | None
 
 
 def _number(text: str) -> int:
@@ -64,6 +65,7 @@ def _sources(network: int, _range: int, _index: int, code: int, *_: int) -> list
     sources = [Key(NETWORK, network).unchanged, _holder(code).unchanged]
     if _holder(code).table == ROUTER:  # Its VMs keep the address when it is deleted.
         sources.append(Rows("vrouter_ports", (network, _holder(code).oid)))
+        sources.append(Rows("gateway_retired_addresses", (_holder(code).oid,)))
     return sources
 
 
@@ -106,6 +108,10 @@ class _Holdings:
         for router in content.pools[ROUTER].values():
             for nic in router.each(*NICS):
                 self._add_floating(router.key, nic)
+        columns = "router_id, network_id, range_id, address"
+        whole = content.select("gateway_forwards", columns, "WHERE protocol = 'ALL'")
+        for row in (*whole, *content.select("gateway_retired_addresses", columns)):
+            self._add_public(*row)
         for vm in content.live_vms.values():
             router_id = vm.first("TEMPLATE").number("VROUTER_ID", -1)
             for nic in (nic for nic in vm.each(*NICS) if "NETWORK_ID" in nic):
@@ -125,8 +131,9 @@ class _Holdings:
         key = (address_range.key.oid, address_range.number("AR_ID"))
         is_shared = address_range.is_yes("SHARED")
         by = "MAC" if not is_shared else "IP" if "IP" in address_range else "IP6"
+        first_ip = address_range.read("IP", _number) if "IP" in address_range else None
         self.ranges[key] = _Range(
-            by, address_range.read(by, _number), address_range.number("SIZE"), is_shared
+            by, address_range.read(by, _number), address_range.number("SIZE"), is_shared, first_ip
         )
         numbers = iter(address_range.read("ALLOCATED", lambda text: list(map(int, text.split()))))
         self.inline |= {(*key, index): code for index, code in zip(numbers, numbers, strict=False)}
@@ -146,6 +153,12 @@ class _Holdings:
         """Record ``router`` as the holder of the NIC's floating address, if it has one."""
         if "VROUTER_AR_ID" in nic and (at := self._find(nic, "VROUTER_")):
             self.holders[at][_code(router)] = 1
+
+    def _add_public(self, router: int, network: int, range_id: int, address: str) -> None:
+        """Record a gateway as the holder of an address that it forwards, or is giving up."""
+        if (part := self.ranges.get((network, range_id))) and part.first_ip is not None:
+            if 0 <= (index := _number(address) - part.first_ip) < part.size:
+                self.holders[network, range_id, index][_code(Key(ROUTER, router))] = 1
 
     def _find(self, nic: Items, prefix: str = "") -> Address | None:
         """Return a NIC's address as (network ID, range ID, index in the range).

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 
 from oned.fsck.content import Content, Derived
 from oned.fsck.findings import Finding, Rows
-from oned.fsck.objects import NETWORK, ROUTER, VM, Key, Object
+from oned.fsck.objects import NETWORK, NICS, ROUTER, VM, Key, Object
+from oned.model.tables.repairs import Delete
 from oned.template import types
 
 _IDS = ("VLAN_ID", "OUTER_VLAN_ID")
@@ -51,6 +52,7 @@ def check(content: Content) -> Iterator[Finding]:
             _CLOSED, [(oid,) for oid, it in networks.items() if _is_closed(it)]
         )
     yield from _check_ports(content)
+    yield from _check_gateways(content)
     for table in ("network_versions", "network_sweeps", "network_first_links"):
         yield from content.orphans(table, "network_id", NETWORK)
 
@@ -83,6 +85,23 @@ def _check_vlan_ids(content: Content) -> Iterator[Finding]:
                 if (first := automatic.setdefault(vlan_id, network.key)) != network.key:
                     yield Finding(f"{first} and {network.key} have the automatic {name} {vlan_id}")
     yield from content.compare(_CLAIMS, expected, stored)
+
+
+def _check_gateways(content: Content) -> Iterator[Finding]:
+    """Yield findings for the rows of gateways whose router, network, VM or NIC is gone."""
+    yield from content.orphans("gateways", "oid", ROUTER)
+    yield from content.orphans("gateways", "network_id", NETWORK)
+    yield from content.orphans("gateway_forwards", "router_id", ROUTER)
+    yield from content.orphans("gateway_placements", "router_id", ROUTER, "duty != 'LEAVING'")
+    for oid, vm_id, nic_id, target in content.select("gateway_forwards", "id, vm, nic_id, target"):
+        vm = content.live_vms.get(vm_id)
+        nics = vm.each(*NICS) if vm else ()
+        if not any(it.text("NIC_ID") == str(nic_id) and it.text("IP") == target for it in nics):
+            yield Finding(
+                f"forward {oid} leads to NIC {nic_id} of VM {vm_id}, which does not have {target}",
+                (Delete("gateway_forwards", (oid,)),),
+                (Key(VM, vm_id).unchanged,),
+            )
 
 
 def _check_ports(content: Content) -> Iterator[Finding]:

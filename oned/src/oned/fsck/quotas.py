@@ -104,6 +104,12 @@ def _count(content: Content) -> Usage:
                 for owner in owners:
                     if owner.oid != _ONEADMIN:
                         counted[owner, metric] += amount
+    whole = content.select("gateway_forwards", "router_id, network_id", "WHERE protocol = 'ALL'")
+    for oid, network in whole:
+        if router := content.pools[ROUTER].get(oid):
+            for owner in (Key(USER, router.number("UID")), Key(GROUP, router.number("GID"))):
+                if owner.oid != _ONEADMIN:
+                    counted[owner, ("NETWORK", str(network), "LEASES")] += 1
     return counted
 
 

@@ -45,7 +45,7 @@ SIZE_MAX = 512 * 1024
 RESOURCES: tuple[Resource[Any], ...] = tuple(
     module.RESOURCE
     for module in (
-        *(vms, images, vm_templates, networks, secgroups, vrouters, vmgroups, backup_jobs),
+        *(vms, images, vm_templates, vrouters, networks, secgroups, vmgroups, backup_jobs),
         *(documents, network_templates, datastores),
     )
 )

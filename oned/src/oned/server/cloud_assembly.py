@@ -70,6 +70,7 @@ def build(
         cloud.fencing,
         api.changes.outbox.backlog.values,
         lambda: api.changes.services.zone_disabled,
+        gateways=cloud.gateway_states,
     )
     return cloud
 

@@ -265,7 +265,7 @@ _PROTECTING: Mapping[ObjectType, tuple[Guard, ...]] = {
         Guard(preferences.USER_QUOTA, lambda update, _: preferences.user_quota(update.old) >= 0),
         _ADMIN_OPERATIONS,
     ),
-    ObjectType.NET: (*_NETWORK, Guard("SECURITY_GROUPS", is_quiet=True)),
+    ObjectType.NET: (*_NETWORK, Guard("SECURITY_GROUPS", is_quiet=True), Guard("GATEWAY_TO")),
     ObjectType.VNTEMPLATE: _NETWORK,
     ObjectType.HOST: (Guard("FENCE_AGENT", companions=_FENCE_DEVICE),),
     ObjectType.CLUSTER: _HOST_FAILURE,

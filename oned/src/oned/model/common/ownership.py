@@ -101,7 +101,7 @@ def set_owner[T: PoolObject](
     call = draft.call
     user = call.load(User, uid) if uid >= 0 else None
     group = call.load(Group, gid) if gid >= 0 else None
-    target = call.load(resource.model, oid)
+    target = draft.edit(resource.model, oid)
     wanted = [needs(Right.MANAGE, target, resource.kind)]
     if user and uid != target.uid:
         wanted.append(needs(Right.MANAGE, user, User.KIND))
@@ -129,10 +129,12 @@ def set_owner[T: PoolObject](
         target.gname = group.name
     if user or group:
         resource.quota(call, target.uid, oid)(target)
-    usage.move(draft, resource.usage(target), old=old, new=(target.uid, target.gid))
+    used = {**resource.usage(target)}
+    for metric, amount in resource.usage_in_rows(draft, target).items():
+        used[metric] = used.get(metric, 0) + amount
+    usage.move(draft, used, old=old, new=(target.uid, target.gid))
     if resource.authorship:
         resource.authorship.record(draft, target, is_trusted=is_trusted)
-    draft.update(target)
     if old != (target.uid, target.gid):
         CHOWNED.run(draft, target)
     return target

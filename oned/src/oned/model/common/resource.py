@@ -156,6 +156,7 @@ class Resource[T: PoolObject]:
         after_update: runs next, with the call and the former template; it may refuse the update.
         quota: reads the usage for an owner and object id, and returns a check of the final object.
         usage: the object's usage in the quotas of its user and group; ``chown`` moves it.
+        usage_in_rows: further usage, which other tables record for the object.
         show: renders the part of a stored body that the caller may read.
         show_all: does the same for the ids and bodies of a list, if that saves queries.
         conceal: removes from the finished XML what onlookers may not see: see ``secrecy``.
@@ -182,6 +183,7 @@ class Resource[T: PoolObject]:
     after_update: Callable[[Call, T, Template], None] = _no_action
     quota: Callable[[Call, int, int], Callable[[T], None]] = _no_quota
     usage: Callable[[T], Usage] = _no_usage
+    usage_in_rows: Callable[[Draft, T], Usage] = lambda _draft, _found: {}
     show: Callable[[Call, int, str], str] = _as_stored
     show_all: Callable[[Call, list[int], list[str]], list[str]] | None = None
     conceal: Conceal | None = None

@@ -15,6 +15,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.tasks import Status, Subject
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
+from oned.resources.hosts.gateway_placements import PLACEMENTS, Placement
 from oned.resources.hosts.model import Host
 
 ATTRIBUTE = "MAINTENANCE_STATE"
@@ -147,6 +148,11 @@ def show(host: Host, row: Maintenance | None) -> None:
         host.template.set(ATTRIBUTE, row.stage)
     else:
         host.template.remove(ATTRIBUTE)
+
+
+def gateways(call: Call, host: Host) -> list[Placement]:
+    """Return the gateways that have yet to leave a host. One that is in error is not waited for."""
+    return [] if host.template.get("ERROR") else PLACEMENTS.find(call.reader, host_id=host.oid)
 
 
 def mover(call: Call, row: Maintenance, vm: int) -> Mover:

@@ -218,6 +218,7 @@ def _flush(call: Call, oid: int) -> int:
     host = call.load_authorized(Host, oid, Right.ADMIN)
     if host.state != OFFLINE:
         host.state = DISABLED
+    has_work = host.vms or maintenance.gateways(call, host)
     with Draft(call) as draft:
-        maintenance.begin(draft, draft.update(host), Stage.EMPTYING if host.vms else Stage.EMPTIED)
+        maintenance.begin(draft, draft.update(host), Stage.EMPTYING if has_work else Stage.EMPTIED)
     return oid

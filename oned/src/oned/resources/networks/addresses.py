@@ -22,7 +22,7 @@ from oned.resources.networks import (
 )
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import LeaseEditor
-from oned.resources.networks.model import Network
+from oned.resources.networks.model import DEFINED, Network
 from oned.resources.networks.ranges import Lease, Range
 from oned.template import Attribute, Template, Vector, types
 from oned.template.schema import Fault
@@ -59,6 +59,7 @@ def register(registry: Registry) -> None:
                     reservations.check_link(call, network)
                     tenancy.check(call, network)
                     overlaps.check(call, network)
+                    DEFINED.run(draft, network)
                     footprint.limit(Network.KIND, call, network.uid, oid)(network)
                     call.warn_of(network.template)
             return oid

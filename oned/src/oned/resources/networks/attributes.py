@@ -166,8 +166,20 @@ RANGES = Schema(
 EXPLICIT_ACCESS = "EXPLICIT_ACCESS"
 """Keeps ACL rules and VDCs for all networks, or for a cluster, from covering the network."""
 
+GATEWAY_TO = "GATEWAY_TO"
+"""Asks for a gateway to the public network with this name or ID, or with ``NO_OUTSIDE`` to none."""
+NO_OUTSIDE = "NONE"
+GATEWAY_SETTINGS = "GATEWAY_SETTINGS"
+"""What a network's gateway tells guests. It has its own vector, since Terraform reads GATEWAY, DNS
+and the others back, and would remove them in every run."""
+
 NETWORK = Schema(
-    {**_INHERITED, **drivers.IN_NETWORK, EXPLICIT_ACCESS: types.BOOLEAN.lenient("YES")},
+    {
+        **_INHERITED,
+        **drivers.IN_NETWORK,
+        EXPLICIT_ACCESS: types.BOOLEAN.lenient("YES"),
+        GATEWAY_TO: types.TEXT,
+    },
     guarded=(*_GUARDED, *drivers.SWITCHES),
     hinted=(*_HINTED, "AUTOMATIC_VLAN_ID"),
     rewritten=LINK.rewritten,

@@ -41,7 +41,7 @@ from oned.resources.networks import (
     vlan_ids,
 )
 from oned.resources.networks.lease_rows import LeaseEditor
-from oned.resources.networks.model import RESERVATIONS, Network
+from oned.resources.networks.model import DEFINED, RESERVATIONS, Network
 from oned.template import Template
 from oned.template.schema import nth
 
@@ -51,10 +51,13 @@ _GROUP_USES = (KEEP, KEEP, KEEP, 1, KEEP, KEEP, KEEP, KEEP, KEEP)
 def _complete(call: Call, network: Network, new: Template) -> None:
     """Prepare an update's template ``new``, so that resending the original changes nothing.
 
-    Removes AR and an unchanged NAME. Restores a reservation's inherited settings.
+    Removes AR and an unchanged NAME. Restores GATEWAY_SETTINGS, and a reservation's inherited ones.
     """
     definitions.check_repeated(call, network, new)
     new.remove("AR")
+    new.remove(attributes.GATEWAY_SETTINGS)
+    if offered := network.template.vector(attributes.GATEWAY_SETTINGS):
+        new.set(attributes.GATEWAY_SETTINGS, offered)
     if new.values("NAME") == [network.name] and "NAME" not in network.template:
         new.remove("NAME")
     if network.is_reservation:
@@ -73,6 +76,7 @@ def _apply_update(draft: Draft, network: Network) -> None:
     reservations.check_link(draft.call, network)
     tenancy.check(draft.call, network)
     overlaps.check(draft.call, network)
+    DEFINED.run(draft, network)
 
 
 def _delete_blocker(call: Call, network: Network) -> str | None:
@@ -206,5 +210,6 @@ def set_up(
     tenancy.close(call, network)
     tenancy.close_for_group(draft, network)
     overlaps.check(call, network)
+    DEFINED.run(draft, network)
     sealing.seal(draft, Network.KIND, new, old=Template())
     RESOURCE.quota(call, network.uid, network.oid)(network)

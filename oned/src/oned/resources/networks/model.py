@@ -1,11 +1,11 @@
 """A virtual network as it is stored."""
 
-from collections.abc import Collection, MutableSequence, Sequence
+from collections.abc import Collection, Mapping, MutableSequence, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple, Self
 
 from oned.model.access.acl import ObjectType
-from oned.model.calls.draft import derive
+from oned.model.calls.draft import Reactions, derive
 from oned.model.calls.failures import internal_error
 from oned.model.pools.elements import (
     ID,
@@ -26,7 +26,14 @@ from oned.model.pools.objects import Kind
 from oned.model.pools.paths import BodyPath
 from oned.model.tables.table import Table
 from oned.resources.clusters import Member
-from oned.resources.networks.attributes import EXPLICIT_ACCESS, LINK, NETWORK_ADDRESS, closes
+from oned.resources.networks.attributes import (
+    EXPLICIT_ACCESS,
+    GATEWAY_SETTINGS,
+    GUEST,
+    LINK,
+    NETWORK_ADDRESS,
+    closes,
+)
 from oned.resources.networks.ranges import DERIVED, Range
 from oned.resources.networks.stored_ranges import StoredRanges
 from oned.template import Template
@@ -38,6 +45,9 @@ ATTRIBUTES_MAX = 1024
 SIZE_MAX = 64 * 1024
 
 _PARSED_AT_ONCE = 4096
+
+DEFINED = Reactions()
+"""A network is new, or has other settings or address ranges. The table has the former ones."""
 
 
 def _write_ranges(ranges: Sequence[Range]) -> str:
@@ -173,14 +183,26 @@ class Network(Member):
     def attribute(self, range_id: int, name: str) -> str:
         """Return an attribute of a range, or else of the network, in canonical form; "" if unset.
 
-        NETWORK_MASK defaults to the prefix length in NETWORK_ADDRESS.
+        NETWORK_MASK defaults to the prefix length in NETWORK_ADDRESS. A network's gateway supplies
+        further defaults, and is always its DNS.
         """
         text = self._given(range_id, name)
         if name == "NETWORK_MASK" and not text:
             address = self._given(range_id, "NETWORK_ADDRESS")
             if "/" in address and (subnet := NETWORK_ADDRESS.read(address, None)):
                 return str(subnet.netmask)
+        if (not text or name == "DNS") and (offered := self._of_gateway().get(name)):
+            return offered
         return LINK.canonical({name: text})[name] if text else ""
+
+    def upstream_dns(self, range_id: int) -> str:
+        """Return the DNS that a range or the network names itself, for its gateway to ask."""
+        return self._given(range_id, "DNS")
+
+    def _of_gateway(self) -> Mapping[str, str]:
+        """Return the settings that the network's gateway gives to guests, if it has one."""
+        offered = self.template.vector(GATEWAY_SETTINGS)
+        return {key: it for key, it in offered.items() if key in GUEST} if offered else {}
 
     def attributes(self, range_id: int, names: Collection[str]) -> dict[str, str]:
         """Return the canonical values of the attributes ``names`` for one address range.
@@ -189,6 +211,7 @@ class Network(Member):
         """
         part = self.find_range(range_id)
         defined = {*self.template.names(), *DERIVED, *(part.attributes if part else ())}
+        defined |= self._of_gateway().keys()
         defined |= {"VLAN_ID"} if self.vlan_id else set()
         defined |= {"NETWORK_MASK"} if "NETWORK_ADDRESS" in defined else set()
         present = filter(defined.__contains__, names)

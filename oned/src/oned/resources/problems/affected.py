@@ -10,7 +10,13 @@ from oned.fitness.problems import Problem
 ALL_HOSTS = -1
 """The object ID of a problem that concerns all hosts together."""
 
-_WORDS = {"vm": "VM", "vnet": "Network", "backupjob": "Backup job", "secgroup": "Security group"}
+_WORDS = {
+    "vm": "VM",
+    "vnet": "Network",
+    "backupjob": "Backup job",
+    "secgroup": "Security group",
+    "vrouter": "Gateway",
+}
 
 
 class Affected(NamedTuple):

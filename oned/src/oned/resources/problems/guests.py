@@ -1,4 +1,4 @@
-"""Finds the problems of a VM, backup job, image or network, from its stored XML and rows."""
+"""Finds the problems of a VM, backup job, image, network or gateway, from its XML and rows."""
 
 from collections.abc import Iterator
 
@@ -8,16 +8,21 @@ from oned.model.common import former_defaults
 from oned.model.pools.objects import PoolObject
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.vm_states import State
+from oned.resources.clusters import Cluster
+from oned.resources.hosts import gateway_placements
+from oned.resources.hosts.gateway_placements import PLACEMENTS, Role
 from oned.resources.images import model as images
 from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
 from oned.resources.problems.affected import Affected
 from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.attributes.schedules import BACKUP
 from oned.resources.vms.backups.rows import FAILURES
 from oned.resources.vms.machine import consoles
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
+from oned.resources.vrouters.gateways import placing
 
 CAUSE_LENGTH = 1000
 """Characters that are kept of a text that an owner can write."""
@@ -112,6 +117,33 @@ def of_vm_console(_call: Call, body: str) -> Iterator[Affected]:
         oid = _HEAD.read(body)[0]
         cause = f"{reason} Run onevm poweroff {oid}, and then onevm resume {oid}."
         yield Affected(problems.FORMER_DEFAULTS, "vm", oid, "has an exposed console", cause)
+
+
+def of_gateway(call: Call, body: str) -> Iterator[Affected]:
+    """Yield a problem if a gateway does not run, has no standby, or lacks its latest settings."""
+    oid = VirtualRouter.parse(body).oid
+    if (demand := placing.demand(call, oid)) is None:
+        return
+    rows = [it for it in PLACEMENTS.find(call.reader, router_id=oid) if not it.is_leaving]
+    faults = [
+        f"Host {it.host_id}: {it.reason or 'It does not answer'}."
+        for it in rows
+        if it.reason or it.duty == Role.UNKNOWN
+    ]
+    if sum(it.duty == Role.ACTIVE for it in rows) > 1:
+        faults.append("It is active on both hosts, which do not reach each other on its network.")
+    cause = " ".join(faults) or "No further host of its clusters is in service with GATEWAYS = YES."
+    state = gateway_placements.state(rows)
+    if state is gateway_placements.State.DOWN:
+        yield Affected(problems.GATEWAY_DOWN, "vrouter", oid, "is not running", cause)
+    elif state is gateway_placements.State.NO_STANDBY:
+        hosts = sum(len(call.view(Cluster, it).hosts) for it in demand.clusters)
+        is_expected = not faults and min(hosts, demand.copies) == 1
+        yield Affected(
+            problems.GATEWAY_STANDBY, "vrouter", oid, "has no standby", cause, is_expected
+        )
+    elif any(it.is_ready and it.reason for it in rows):
+        yield Affected(problems.GATEWAY_STANDBY, "vrouter", oid, "lacks its latest settings", cause)
 
 
 def of_network(call: Call, body: str) -> Iterator[Affected]:

@@ -14,6 +14,7 @@ from oned.model.pools import search
 from oned.model.pools.objects import Kind
 from oned.model.vm_states import State
 from oned.resources.datastores.model import Datastore
+from oned.resources.hosts.gateway_placements import PLACEMENTS
 from oned.resources.hosts.maintenance import MOVERS
 from oned.resources.hosts.model import Host
 from oned.resources.images import model as images
@@ -23,6 +24,7 @@ from oned.resources.problems import guests, hardware
 from oned.resources.problems.affected import Affected
 from oned.resources.secgroups.model import ERRORS, SecurityGroup
 from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.backups.rows import FAILURES
 from oned.resources.vms.machine.hardware import KNOWN
 from oned.resources.vms.model import Vm
@@ -83,6 +85,7 @@ ALL = (
     Source(Network.KIND, guests.of_network, {LEASES.name: "network_id"}),
     Source(Network.KIND, partial(guests.of_former_defaults, Network, "vnet")),
     Source(SecurityGroup.KIND, partial(guests.of_former_defaults, SecurityGroup, "secgroup")),
+    Source(VirtualRouter.KIND, guests.of_gateway, {PLACEMENTS.name: "router_id"}),
     Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),
     Source(images.Image.KIND, guests.of_image),
     Source(Vm.KIND, guests.of_vm_state, suspects=_FAILED_OR_PENDING),

@@ -29,7 +29,7 @@ from oned.resources import clusters
 from oned.resources.networks import attributes, definitions, links, methods, spoofing, vlan_ids
 from oned.resources.networks.model import SIZE_MAX, Network
 from oned.resources.secgroups import of_networks
-from oned.template import Template, types
+from oned.template import Template, Vector, types
 
 KIND = Kind(
     type=ObjectType.VNTEMPLATE,
@@ -45,6 +45,8 @@ KIND = Kind(
 )
 
 _CLUSTER_IDS = types.ListOf(types.Integer(), ",", most=256)
+_DEFAULT_RANGE = {"TYPE": "IP4", "IP": "10.0.0.1", "SIZE": "254"}
+"""For a network with a gateway, unless its template or its creator gives a range."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -183,6 +185,8 @@ def _instantiate(call: Call, oid: int, name: str, given: TemplateArgument) -> in
     extra = given.accept()
     acting.check_stored(call, source, extra, is_trusted=_AUTHORSHIP.is_trusted(call, source))
     new = _merged(call, source.template, extra)
+    if new.get(attributes.GATEWAY_TO) and not definitions.vectors_of(new):
+        new.add("AR", Vector(_DEFAULT_RANGE))
     with acting.as_owner(call, acting.take_owner(call, new)), Draft(call) as draft:
         call.authorize(needs(Right.USE, source, KIND))
         network = draft.insert(call.own(Network(name=name, template=new, template_id=oid)))

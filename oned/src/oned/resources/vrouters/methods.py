@@ -8,7 +8,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls import long_changes
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import DELETED, Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.slices import Steps
@@ -26,11 +26,17 @@ from oned.model.common import (
 from oned.model.common.resource import Resource
 from oned.model.common.weak_references import ById
 from oned.model.pools.objects import NO_OID
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
+from oned.resources.hosts.gateway_placements import PLACEMENTS
 from oned.resources.networks import lease_holders
+from oned.resources.networks.attributes import GATEWAY_SETTINGS, GATEWAY_TO
+from oned.resources.networks.model import DEFINED, Network
+from oned.resources.networks.router_ports import PORTS
 from oned.resources.templates import vm_templates
 from oned.resources.templates.service_owners import for_service_owner
-from oned.resources.vm_sets.vrouters import interfaces
+from oned.resources.vm_sets.vrouters import gateway_rows, interfaces
+from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, GATEWAYS
 from oned.resources.vm_sets.vrouters.model import SCHEMA, VM_ATTRIBUTES, VMS_MAX, VirtualRouter
 from oned.resources.vms import attributes, lifecycle
 from oned.resources.vms.definition import allocation, spec
@@ -39,6 +45,8 @@ from oned.resources.vms.operations.delete import Delete
 from oned.resources.vms.operations.nic_attach import AttachNic
 from oned.resources.vms.operations.nic_detach import DetachNic
 from oned.resources.vms.operations.terminate import Terminate
+from oned.resources.vrouters.gateways import forwards, views
+from oned.resources.vrouters.gateways import lifecycle as gateways
 from oned.template import Template
 from oned.template.attributes import NAMES_MAX
 
@@ -48,6 +56,7 @@ DEVICES_MAX = 64
 """The most disks and interfaces in total, when one call creates several VMs."""
 
 _KIND = VirtualRouter.KIND
+_LEASING = lease_holders.dependency(VirtualRouter)
 _ENDING = (State.EPILOG, State.CLEANUP_DELETE)
 
 
@@ -99,10 +108,30 @@ def _tear_down(draft: Draft, router: VirtualRouter) -> Steps[None]:
             cause = f"virtual router {router.oid} deleted by {draft.call.caller.uname}"
             lifecycle.start(draft, vm, operation, cause=cause)
 
+    if gateways.is_gateway(draft.call, router.oid):
+        gateways.tear_down(draft, draft.update(router))
+        return
     for nic in draft.update(router).nics:
         interfaces.release(draft, router.oid, nic)
     yield from _change_vms(draft, router, end)
     usage.refund(draft, router.uid, router.gid, interfaces.quota_usage(router.nics))
+
+
+def _keep_own(call: Call, router: VirtualRouter, new: Template) -> None:
+    """Copy what an update cannot change to its template ``new``: NICs, and a gateway's TYPE."""
+    interfaces.replace(new, router.nics)
+    if gateways.is_gateway(call, router.oid):
+        new.set(gateways.TYPE, gateways.GATEWAY)
+
+
+def _users_of(call: Call, network: Network) -> list[int]:
+    """Return the routers whose leases prevent a network's deletion.
+
+    The network's own gateway goes with it, and a gateway's retired addresses do not count.
+    """
+    own = {it.oid for it in GATEWAYS.find(call.reader, network_id=network.oid)}
+    connected = {it.router_id for it in PORTS.find(call.reader, network_id=network.oid)}
+    return sorted((connected - own).intersection(_LEASING.find(call, network)))
 
 
 RESOURCE: Resource[VirtualRouter] = Resource(
@@ -111,9 +140,14 @@ RESOURCE: Resource[VirtualRouter] = Resource(
     verbs=("info", "filtered_list", "update", "rename", "delete", "lock"),
     long_verbs=("delete",),
     schema=SCHEMA,
-    before_update=lambda _call, router, new: interfaces.replace(new, router.nics),
+    before_update=_keep_own,
     quota=_validator,
     usage=lambda router: interfaces.quota_usage(router.nics),
+    usage_in_rows=lambda draft, router: gateway_rows.quota_usage(
+        draft.find(FORWARDS, router_id=router.oid)
+    ),
+    show=views.show,
+    show_all=views.show_all,
     delete_blocker=_locked_vm,
     cascade=_tear_down,
     conceal=secrecy.without_named_secrets,
@@ -124,7 +158,73 @@ weak_references.declare(
     ById(ObjectType.TEMPLATE, "TEMPLATE/TEMPLATE_ID"),
     *weak_references.OF_NICS,
 )
-dependents.declare(lease_holders.dependency(VirtualRouter))
+dependents.declare(
+    replace(_LEASING, find=_users_of),
+    dependents.Dependency(
+        VirtualRouter,
+        ObjectType.HOST,
+        lambda call, host: [
+            it.router_id
+            for it in PLACEMENTS.find(call.reader, host_id=host.oid)
+            if not it.is_leaving
+        ],
+    ),
+)
+
+
+@DEFINED.of(Network)
+def _follow_network(draft: Draft, network: Network) -> None:
+    """Create, adapt or delete a network's gateway, as the network's GATEWAY_TO now says.
+
+    A network without address ranges gets its gateway with the first one.
+    """
+    call = draft.call
+    if network.is_reservation:
+        return
+    network.template.remove(GATEWAY_SETTINGS)
+    asked = network.template.get(GATEWAY_TO)
+    former = None if draft.is_new(Network, network.oid) else call.view(Network, network.oid)
+    is_changed = asked != (former.template.get(GATEWAY_TO) if former else "")
+    if former and (router := gateways.of_network(draft, network)):
+        if is_changed and not asked:
+            call.authorize(needs(Right.MANAGE, router, _KIND))
+            verbs.remove(draft, RESOURCE, router)
+        else:
+            gateways.follow(draft, router, network, former)
+    elif asked and (is_changed or not (former and former.ranges)):
+        call.require(Level.SAFE_DEFAULTS, GATEWAY_TO)
+        if network.ranges:
+            router = gateways.create_for(draft, network)
+            _validator(call, router.uid, NO_OID)(router)
+
+
+@DELETED.of(Network)
+def _delete_with_network(draft: Draft, network: Network) -> None:
+    """Delete the gateway of a deleted network. Refuse if the gateway is locked."""
+    if router := gateways.of_network(draft, network):
+        if router.lock and router.lock.blocks(Right.MANAGE):
+            raise action_error(f"Cannot delete virtual network. Its gateway {router.oid} is locked")
+        gateways.forget(draft, router)
+        verbs.remove(draft, RESOURCE, router)
+
+
+@ownership.CHOWNED.of(Network)
+def _give_with_network(draft: Draft, network: Network) -> None:
+    """Give a network's new owner and group its gateway too, if that had the former ones."""
+    if router := gateways.of_network(draft, network):
+        former = draft.call.view(Network, network.oid)
+        if (router.uid, router.gid) == (former.uid, former.gid):
+            ownership.set_owner(draft, RESOURCE, router.oid, network.uid, network.gid)
+
+
+@ownership.CHMODDED.of(Network)
+def _share_with_network(draft: Draft, network: Network) -> None:
+    """Give a network's new permissions to its gateway too, if both had the same until now."""
+    if router := gateways.of_network(draft, network):
+        former = draft.call.view(Network, network.oid)
+        if all(getattr(router, it) == getattr(former, it) for it in ("uid", "gid", "permissions")):
+            if draft.call.may(needs(Right.MANAGE, router, _KIND)):
+                router.permissions = network.permissions
 
 
 def register(registry: Registry) -> None:
@@ -157,6 +257,22 @@ def register(registry: Registry) -> None:
             rights=verbs.needed(Right.MANAGE, _KIND),
             summary=summary,
         )
+    with registry.since(Level.SAFE_DEFAULTS):
+        registry.write(
+            "one.vrouter.addforward",
+            forwards.add,
+            *(integer("id"), template("template")),
+            rights=(*verbs.needed(Right.MANAGE, _KIND), *verbs.needed(Right.MANAGE, Vm.KIND)),
+            summary="Forward a gateway's ports, or a whole public address, to a VM, and return the"
+            " forward's ID (not in OpenNebula)",
+        )
+        registry.write(
+            "one.vrouter.delforward",
+            forwards.remove,
+            *(integer("id"), integer("forward_id")),
+            rights=verbs.needed(Right.MANAGE, _KIND),
+            summary="Remove a forward from a gateway (not in OpenNebula)",
+        )
     verbs.register(registry, RESOURCE)
 
 
@@ -171,16 +287,24 @@ def _take_nics(call: Call, given: Template) -> list[dict[str, str]]:
 
 @for_service_owner
 def _allocate(call: Call, given: TemplateArgument) -> int:
-    """Create a router without VMs, lease its floating addresses, and return its ID."""
+    """Create a router without VMs, lease its floating addresses, and return its ID.
+
+    A gateway needs rights on its networks instead of the right to create routers.
+    """
     new = given.accept()
-    call.authorize(create(_KIND))
+    if not (is_gateway := gateways.is_requested(new)):
+        call.authorize(create(_KIND))
     verbs.check_free_name(call, RESOURCE, name := new.get("NAME"))
     checks.accept(SCHEMA, new)
     new.remove("NAME")
     with Draft(call) as draft:
         router = draft.insert(call.own(VirtualRouter(name=name, template=new)))
-        for nic in _take_nics(call, new):
-            interfaces.add(draft, router, nic)
+        nics = _take_nics(call, new)
+        if is_gateway:
+            gateways.set_up(draft, router, nics)
+        else:
+            for nic in nics:
+                interfaces.add(draft, router, nic)
         _validator(call, router.uid, NO_OID)(router)
     return router.oid
 
@@ -201,6 +325,8 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
     in ``name`` is replaced by the VM's index within this call.
     """
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
+    if gateways.is_gateway(call, oid):
+        raise action_error("A gateway has no VMs: hosts run it themselves")
     if not 0 <= count <= VMS_MAX - len(router.vms):
         raise action_error(f"Cannot add {count} VMs: a virtual router has 0 to {VMS_MAX}")
     if template_id == NO_OID and (template_id := router.default_template_id) == NO_OID:
@@ -263,6 +389,10 @@ def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
     nics = _take_nics(call, new)
     if len(nics) != 1 or len(new):
         raise action_error("The template must contain one NIC attribute, and nothing else")
+    if gateways.is_gateway(call, oid):
+        with Draft(call) as draft:
+            gateways.attach(draft, draft.update(router), nics[0])
+        return
 
     def attach(vm: Vm) -> None:
         """Start attaching the new NIC to a VM, unless the VM is in EPILOG or CLEANUP_DELETE."""
@@ -289,6 +419,10 @@ def _detach(call: Call, oid: int, nic_id: int) -> Steps[None]:
     nic = next((it for it in router.nics if it["NIC_ID"] == str(nic_id)), None)
     if nic is None:
         raise action_error(f"NIC with NIC_ID {nic_id} does not exist.")
+    if gateways.is_gateway(call, oid):
+        with Draft(call) as draft:
+            gateways.detach(draft, draft.update(router), nic)
+        return
 
     def detach(vm: Vm) -> None:
         """Start detaching a VM's copy of the NIC, unless the VM is being terminated."""

@@ -33,10 +33,13 @@ DERIVED = (ROUTER_NIC_ID, UNCOUNTED, "PCI_ID", *(f"VROUTER_{key}" for key in _LE
 """Never taken from users: they decide which addresses a guest may send from."""
 
 
-def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
+def add(
+    draft: Draft, router: VirtualRouter, given: Items, *, avoids_gateways: bool = False
+) -> Vector:
     """Add a validated NIC to a router in the draft, but not to its VMs, and return the NIC.
 
     Requires USE on the network. With FLOATING_IP, leases an address and charges the owner's quota.
+    With ``avoids_gateways``, the network's GATEWAY is the last choice, as for a VM.
     """
     call = draft.call
     nic = checks.given(given, without=DERIVED)
@@ -54,7 +57,7 @@ def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
     nic |= {"NIC_ID": str(number), "NETWORK": network.name, "NETWORK_ID": str(network.oid)}
     if checks.is_yes(nic, "FLOATING_IP"):
         holder = holders.of(ObjectType.VROUTER, router.oid)
-        lease = leases.take(draft, network, holder, nic, is_router=True)
+        lease = leases.take(draft, network, holder, nic, is_router=not avoids_gateways)
         leased = {**lease.range.address(lease.offset), "AR_ID": str(lease.range.id)}
         nic = checks.given(nic, without=_LEASE)
         nic |= {f"VROUTER_{key}": leased[key] for key in _LEASE if key in leased}

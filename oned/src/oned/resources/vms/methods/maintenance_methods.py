@@ -10,6 +10,8 @@ from oned.model.calls.slices import OBJECT, Steps
 from oned.model.common import verbs
 from oned.model.pools import xml
 from oned.resources.hosts import maintenance
+from oned.resources.hosts.gateway_placements import Placement
+from oned.resources.hosts.maintenance import Stage
 from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import emptying
@@ -32,6 +34,16 @@ def _maintenance(call: Call, oid: int) -> str:
     return call.sliced(("maintenance", oid), partial(describe, oid))
 
 
+def _gateway(row: Placement) -> str:
+    """Render a gateway that has yet to leave a host, with its standing as for a VM."""
+    standing, text = emptying.Standing.BUSY, "waiting for its other host"
+    if row.is_stuck:
+        standing, text = emptying.Standing.BLOCKED, "no other host of its clusters can take over"
+    elif row.is_leaving:
+        text = "leaving"
+    return xml.record("GATEWAY", {"ID": row.router_id, "STANDING": standing.value, "TEXT": text})
+
+
 def describe(host_id: int, call: Call) -> Steps[str]:
     """Return a host's maintenance as XML; an empty element if it is in none.
 
@@ -50,6 +62,8 @@ def describe(host_id: int, call: Call) -> Steps[str]:
             fields |= {"NAME": vm.name, "TEXT": text}
         records.append(xml.record("VM", fields))
         yield OBJECT
+    if row.stage != Stage.RETURNING:
+        records += map(_gateway, maintenance.gateways(call, call.view(Host, host_id)))
     moved, total = emptying.counts(progresses)
     summary = {"STATE": row.stage, "MOVED": moved, "TOTAL": total}
     return xml.record("MAINTENANCE", summary, "".join(records))

@@ -7,7 +7,7 @@ from oned.model.calls.failures import action_error
 from oned.model.common import checks
 from oned.resources.networks import definitions
 from oned.resources.networks.router_ports import PORTS
-from oned.resources.vm_sets.vrouters import interfaces
+from oned.resources.vm_sets.vrouters import gateway_rows, interfaces
 from oned.resources.vm_sets.vrouters.model import VM_ATTRIBUTES
 from oned.resources.vms.model import Vm
 from oned.template.types import MAC
@@ -45,13 +45,15 @@ def connect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> dict[str, str] | No
 
 
 def disconnect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
-    """Release the router port of a removed NIC, if the NIC belongs to a router."""
+    """End the forwards to a removed NIC, and release its port if it belongs to a router."""
+    gateway_rows.end_forwards_to(draft, vm.oid, int(nic["NIC_ID"]))
     if _is_of_router(vm, nic):
         interfaces.release(draft, _router_id(vm), nic, vm.oid)
 
 
 def release(draft: Draft, vm: Vm) -> None:
-    """Remove a terminated VM from its virtual router, if it has one, and release its ports."""
+    """End the forwards to a terminated VM. Remove it from its router, and release its ports."""
+    gateway_rows.end_forwards_to(draft, vm.oid)
     if "VROUTER_ID" in vm.spec:
         for nic in vm.spec.vectors("NIC"):
             disconnect(draft, vm, nic)

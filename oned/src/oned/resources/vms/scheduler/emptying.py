@@ -33,6 +33,8 @@ from oned.resources.vms.steps.migration.tables import ROUTES
 
 RETURN_SECONDS = 3600
 """A return ends when no migration has begun for so long, so that no VM moves much later."""
+GATEWAYS_SECONDS = 30
+"""The longest that the VMs of a flushed host wait for its gateways."""
 
 
 class Standing(StrEnum):
@@ -161,6 +163,16 @@ def in_progress(call: Call) -> list[Maintenance]:
     return [row for row in MAINTENANCES.find(call.reader) if row.stage in maintenance.MOVING]
 
 
+def awaits_gateways(call: Call, row: Maintenance) -> bool:
+    """Return True while a host's VMs wait for its gateways to leave first."""
+    if row.stage != Stage.EMPTYING or abs(call.now - row.since) > GATEWAYS_SECONDS:
+        return False
+    if all(it.is_stuck for it in maintenance.gateways(call, call.view(Host, row.host_id))):
+        return False
+    movers = MOVERS.find(call.reader, host_id=row.host_id)
+    return not any(it.is_tried and it.round == row.round for it in movers)
+
+
 def is_due(call: Call, row: Maintenance, oid: int) -> bool:
     """Return True if the VM should be given a host now."""
     return progress(call, row, oid).standing in _DUE
@@ -281,7 +293,9 @@ def settle(call: Call, row: Maintenance, progresses: dict[int, Progress]) -> Non
     if current.stage == Stage.RETURNING:
         is_over = not left or abs(call.now - current.since) > RETURN_SECONDS
     else:
-        is_over = not left and not call.load(Host, row.host_id).vms
+        is_over = not (
+            left or (host := call.load(Host, row.host_id)).vms or maintenance.gateways(call, host)
+        )
     if is_over:
         with Draft(call) as draft:
             status = Status.FAILED if left else Status.DONE

@@ -107,6 +107,7 @@ def remove_pci(draft: Draft, vm: Vm, number: int) -> None:
     context.remove_pci(vm, number)
     if pci.is_nic(device):
         leases.release(draft, vm.oid, device)
+        routers.disconnect(draft, vm, device)
 
 
 def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:

@@ -1,0 +1,232 @@
+"""The methods that forward a gateway's ports, or a whole public address, to a VM."""
+
+import re
+from collections.abc import Mapping
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, referenced
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, usage
+from oned.model.common.ownership import CHOWNED
+from oned.resources.networks import filtering, holders, leases, tenancy
+from oned.resources.networks.model import Network
+from oned.resources.secgroups import rules
+from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.vm_sets.vrouters import gateway_rows
+from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, WHOLE, Forward
+from oned.resources.vm_sets.vrouters.model import VirtualRouter
+from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nics
+from oned.resources.vrouters.gateways import lifecycle, subnets
+from oned.template import Vector, types
+from oned.template.schema import Schema
+
+Items = Mapping[str, str]
+
+FORWARDS_MAX = 256
+"""The most forwards of one gateway, since one log entry ends all of them."""
+
+_PORT_MAX = 65535
+
+
+class _Ports(types.Type[range]):
+    """A port, or a range of ports."""
+
+    def parse(self, text: str) -> range:
+        """Parse ``80``, ``8000:8080`` or ``8000-8080``, or raise ``BadValue``."""
+        if match := re.fullmatch(r"([0-9]{1,5})(?:[:-]([0-9]{1,5}))?", types.bare(text)):
+            first, last = int(match[1]), int(match[2] or match[1])
+            if 1 <= first <= last <= _PORT_MAX:
+                return range(first, last + 1)
+        raise types.BadValue(f"a port from 1 to {_PORT_MAX}, or a range such as 8000:8080")
+
+
+_ID = types.Integer()
+_PORTS = _Ports()
+_PORT = types.Integer(1, _PORT_MAX)
+_PROTOCOL = types.Choice("TCP", "UDP", WHOLE)
+_SCHEMA = Schema(
+    {
+        "VM_ID": _ID,
+        "NIC_ID": _ID,
+        "PROTOCOL": _PROTOCOL,
+        "PUBLIC_IP": types.IP4,
+        "PUBLIC_PORT": _PORTS,
+        "PORT": _PORT,
+    },
+    closed=True,
+)
+
+
+def add(call: Call, oid: int, given: TemplateArgument) -> int:
+    """Handle ``one.vrouter.addforward``, and return the forward's ID.
+
+    Needs MANAGE on the gateway and on the VM. A whole address also needs USE on the public
+    network, and counts in the quotas of the gateway's owner.
+    """
+    router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
+    if not lifecycle.is_gateway(call, oid):
+        raise action_error("Only a gateway has forwards. This router's VMs do their own")
+    inside, outside = lifecycle.sides(router)
+    if outside is None:
+        raise action_error(f"The gateway has no public network. Use: onevrouter nic-attach {oid}")
+    checks.review(call, _SCHEMA, text := given.accept())
+    with referenced(), checks.about("VM_ID"):
+        vm = call.load_authorized(Vm, checks.required(text, "VM_ID", _ID), Right.MANAGE)
+    nic = _target(vm, inside, checks.optional(text, "NIC_ID", _ID, None))
+    protocol = checks.optional(text, "PROTOCOL", _PROTOCOL, "TCP")
+    address = str(checks.optional(text, "PUBLIC_IP", types.IP4, ""))
+    ports, target_port = _ports(text, protocol)
+    with Draft(call) as draft:
+        forward = Forward(
+            id=draft.new_id(FORWARDS.name),
+            router_id=oid,
+            protocol=protocol,
+            address=outside["VROUTER_IP"],
+            network_id=int(outside["NETWORK_ID"]),
+            range_id=int(outside["VROUTER_AR_ID"]),
+            first_port=ports[0],
+            last_port=ports[-1],
+            vm=vm.oid,
+            nic_id=int(nic["NIC_ID"]),
+            target=nic["IP"],
+            target_port=target_port,
+        )
+        _check_conflicts(forward, draft.find(FORWARDS, router_id=oid), address)
+        if protocol == WHOLE:
+            forward = _leased(draft, router, forward, address)
+        draft.put(FORWARDS, forward, is_new=True)
+    _warn_if_closed(call, vm, nic, forward)
+    return forward.id
+
+
+def _target(vm: Vm, inside: Items, nic_id: int | None) -> Vector:
+    """Return the VM's NIC ``nic_id``, or else its first one, in the gateway's network."""
+    for nic in nics.with_aliases(vm) if vm.lifecycle_state.exists else ():
+        is_inside = inside["NETWORK_ID"] in (nic["NETWORK_ID"], nic.get("PARENT_NETWORK_ID"))
+        has_own_ip = "IP" in nic and "SHARED" not in nic
+        if is_inside and has_own_ip and nic_id in (None, int(nic["NIC_ID"])):
+            return nic
+    which = "NIC" if nic_id is None else f"NIC {nic_id}"
+    raise action_error(
+        f"VM {vm.oid} has no {which} with an IPv4 address in the network “{inside['NETWORK']}”",
+        attribute="VM_ID" if nic_id is None else "NIC_ID",
+    )
+
+
+def _ports(text: checks.Values, protocol: str) -> tuple[range, int]:
+    """Return a forward's public ports, and the VM's port for the first one; 0 for an address."""
+    if protocol == WHOLE:
+        if key := next((it for it in ("PUBLIC_PORT", "PORT") if text.get(it, "")), ""):
+            raise action_error(f"A whole address is forwarded without {key}", attribute=key)
+        return range(1), 0
+    ports = checks.required(text, "PUBLIC_PORT", _PORTS)
+    first = checks.optional(text, "PORT", _PORT, ports[0])
+    if first + len(ports) - 1 > _PORT_MAX:
+        raise action_error(f"The VM's ports would end above {_PORT_MAX}", attribute="PORT")
+    return ports, first
+
+
+def _check_conflicts(new: Forward, others: list[Forward], address: str) -> None:
+    """Refuse a forward that collides with its gateway's ``others``, or has the wrong address.
+
+    ``new`` still has the gateway's own address, and ``address`` is the one asked for, if any.
+    """
+    if len(others) >= FORWARDS_MAX:
+        raise action_error(f"A gateway has {FORWARDS_MAX} forwards at most. Use ranges of ports")
+    if address and (address == new.address) == (new.protocol == WHOLE):
+        raise action_error(
+            f"Ports are forwarded from the gateway's own address, {new.address}, and a whole"
+            " address must be another one",
+            attribute="PUBLIC_IP",
+        )
+    for other in (it for it in others if it.protocol == new.protocol):
+        if new.protocol == WHOLE:
+            if other.target == new.target:
+                raise action_error(
+                    f"Forward {other.id} already gives this NIC the address {other.address}",
+                    attribute="NIC_ID",
+                )
+        elif other.first_port <= new.last_port and new.first_port <= other.last_port:
+            raise action_error(
+                f"Forward {other.id} already has the {new.protocol} port"
+                f" {max(other.first_port, new.first_port)}",
+                attribute="PUBLIC_PORT",
+            )
+
+
+def _leased(draft: Draft, router: VirtualRouter, forward: Forward, address: str) -> Forward:
+    """Lease ``address``, or the next free one, for a whole forward. Return the forward with it."""
+    with referenced():
+        public = draft.edit(Network, forward.network_id)
+    tenancy.authorize_lease(draft.call, public)
+    gateway_rows.revive(draft, router.oid, public.oid, address)
+    holder = holders.of(ObjectType.VROUTER, router.oid)
+    with checks.about("PUBLIC_IP"):
+        lease = leases.take(draft, public, holder, checks.given({"IP": address}))
+        subnets.check_public(public, lease)
+        if subnets.segment(public, lease.range.id) != subnets.segment(public, forward.range_id):
+            raise action_error(
+                f"Address range {lease.range.id} has another bridge or VLAN than {forward.address}."
+                " Give a PUBLIC_IP beside that address"
+            )
+    usage.charge(draft, router.uid, router.gid, gateway_rows.quota_usage([forward]))
+    return forward._replace(
+        address=lease.range.address(lease.offset)["IP"], range_id=lease.range.id
+    )
+
+
+def _warn_if_closed(call: Call, vm: Vm, nic: Items, forward: Forward) -> None:
+    """Tell the caller if no security group of the NIC lets a forward's first port in."""
+    carrier = next(
+        (it for it in vm.spec.vectors("NIC") if it["NIC_ID"] == nic.get("PARENT_ID")), nic
+    )
+    if forward.protocol == WHOLE or not filtering.is_filtered(carrier):
+        return
+    port = forward.target_port
+    for group in SecurityGroup.load_all(call.reader, filtering.group_ids(carrier)):
+        for rule in () if group.read_only else rules.read_all(group.template):
+            is_covered = not rule["spans"] or any(a <= port <= b for a, b in rule["spans"])
+            if rule["is_inbound"] and rule["protocol"] in ("ALL", forward.protocol) and is_covered:
+                return
+    last = port + forward.last_port - forward.first_port
+    span = f"{port}:{last}" if last > port else port
+    name = f"{forward.protocol.lower()}-{span}".replace(":", "-")
+    call.warn(
+        f"The security groups of VM {vm.oid} drop {forward.protocol} port {port}. To open it: echo"
+        f" 'NAME={name} ALLOW_OWN_GROUP=YES RULE=[RULE_TYPE=OUTBOUND, PROTOCOL=ALL]"
+        f" RULE=[RULE_TYPE=INBOUND, PROTOCOL={forward.protocol}, RANGE={span}]' | onesecgroup"
+        f" create && onevm sg-attach {vm.oid} {carrier['NIC_ID']} {name}"
+    )
+
+
+def remove(call: Call, oid: int, forward_id: int) -> int:
+    """Handle ``one.vrouter.delforward``. MANAGE on the forward's VM is enough too."""
+    router = call.load(VirtualRouter, oid) if oid >= 0 else None
+    forward = FORWARDS.get(call.reader, forward_id)
+    if forward and forward.router_id != oid:
+        forward = None
+    if not (
+        router and forward and call.may(needs(Right.MANAGE, call.view(Vm, forward.vm), Vm.KIND))
+    ):
+        call.load_authorized(VirtualRouter, oid, Right.MANAGE)
+    if forward is None:
+        raise action_error(f"The router has no forward {forward_id}", attribute="FORWARD_ID")
+    with Draft(call) as draft:
+        gateway_rows.end_forward(draft, forward)
+    return oid
+
+
+@CHOWNED.of(Vm)
+def _end_for_new_owner(draft: Draft, vm: Vm) -> None:
+    """End the forwards to a VM that has gone to another user, unless that one owns the gateway."""
+    forwards = draft.find(FORWARDS, vm=vm.oid)
+    if forwards and draft.call.view(Vm, vm.oid).uid != vm.uid:
+        for forward in forwards:
+            if draft.edit(VirtualRouter, forward.router_id).uid != vm.uid:
+                gateway_rows.end_forward(draft, forward)
+                draft.call.warn(f"Forward {forward.id} from {forward.address} has ended")
