@@ -56,7 +56,7 @@ _TRANSFER = "one.zone.transferleader"
 """It changes the leader itself, and leaves no receipt."""
 
 _READ_VERBS = frozenset(
-    """accounting audit bodies certificate config differences dryrun firewall fitness ha info
+    """accounting audit bodies certificate config differences dryrun find firewall fitness ha info
     infoextended infoset level log maintenance migrations monitoring operations orders outcome
     raftstatus report showback version why""".split()  # noqa: SIM905
 )

@@ -90,22 +90,10 @@ class Names:
                 row[f"{field}_name"] = labels.get(row[field])
 
     async def find(self, noun: str, name: str) -> list[int]:
-        """Return the IDs of up to ``NAMESAKES_MAX`` visible objects of this name, newest first.
-
-        Only unique names have an index. Other tables are scanned in steps, between which other
-        calls run.
-        """
-        kind = kinds()[noun]
-        if kind.taken_by:
-            return self._select(noun, "oid", "name = ?", name)
-        ((last,),) = self._call.reader.rows(f"SELECT MAX(oid) FROM {kind.table}")  # noqa: S608
-        ids: list[int] = []
-        for end in range(int(last or 0), -1, -_STEP):
-            step = f"oid <= {end} AND oid > {end - _STEP} AND name = ?"
-            if len(ids := ids + self._select(noun, "oid", step, name)) >= NAMESAKES_MAX:
-                break
-            await pause()
-        return ids[:NAMESAKES_MAX]
+        """Return the IDs of up to ``NAMESAKES_MAX`` visible objects of this name, newest first."""
+        named = self._call.reader.rows(kinds()[noun].ids_where("name = ?", is_live=False), (name,))
+        visible = await self.visible(noun, [int(oid or 0) for (oid,) in named])
+        return sorted(visible, reverse=True)[:NAMESAKES_MAX]
 
     async def visible(self, noun: str, ids: list[int]) -> set[int]:
         """Return the IDs in ``ids`` whose objects, of type ``noun``, exist and are visible to

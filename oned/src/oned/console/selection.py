@@ -4,6 +4,7 @@ The API's own list method decides what is visible. After one pass over the list'
 objects that have changed are read again. A selection takes 17 bytes for each object.
 """
 
+import functools
 import re
 from array import array
 from bisect import bisect_left
@@ -18,8 +19,9 @@ from oned.api import listings
 from oned.console.cache import Cache, Column
 from oned.console.viewer import Viewer, parse
 from oned.model.access import rules
-from oned.model.calls.access import numbers
+from oned.model.calls.access import Condition, numbers
 from oned.model.calls.failures import wrong_parameter
+from oned.model.common import filters as list_filters
 from oned.model.common.lists import Listing
 from oned.model.pools.objects import Kind
 from oned.model.tables.entry import Reader, Row
@@ -37,6 +39,9 @@ _LAST = "\U0010ffff"
 
 Classifier = Callable[[int, Any], bool]
 """Tells from an object's ID and its value in a column whether the object is wanted."""
+
+type Figure = Callable[[Reader, dict[int, Any]], dict[int, Any]]
+"""Takes the sort keys that objects' stored XML gives, by ID, and adds what other tables hold."""
 
 
 def sort_key(value: str | float | None) -> str | float:
@@ -62,6 +67,8 @@ class Pool:
         text: what a search looks in.
         sorts: the orders that follow from the stored XML, by name.
         row_sorts: the fields of a row by which the list can be sorted too, at a higher cost.
+        figures: those of ``row_sorts`` that depend on joined tables.
+        only: the list filters that each listed object passes.
         joined: other tables whose content a row shows.
         is_stored: rows need only the stored XML, and show no attribute that may be a secret.
     """
@@ -74,9 +81,17 @@ class Pool:
     text: Column
     sorts: Mapping[str, Column] = field(default_factory=dict)
     row_sorts: tuple[str, ...] = ()
+    figures: Mapping[str, Figure] = field(default_factory=dict)
+    only: list_filters.Wanted = field(default_factory=dict)
     joined: tuple[str, ...] = ()
     newest_first: bool = False
     is_stored: bool = False
+
+
+@functools.cache
+def _stored_key(row: Callable[[etree._Element], dict[str, Any]], name: str) -> Column:
+    """Return the column for the sort key of a field, in the row of an object's stored XML."""
+    return lambda body: sort_key(row(parse(body))[name])
 
 
 class _Found(NamedTuple):
@@ -140,8 +155,9 @@ class Selection:
         journal = self._cache.journal
         if self._sort not in {"id", *pool.sorts, *pool.row_sorts}:
             raise wrong_parameter(f'This list cannot be sorted by "{self._sort}"')
-        self._listing: Listing = viewer.read(*pool.method)
-        chosen = self._listing.chosen
+        listing: Listing = viewer.read(*pool.method)
+        chosen = list_filters.only(self._reader(), listing.chosen, pool.only)
+        self._listing = replace(listing, chosen=chosen)
         joined = viewer.versions(*pool.joined)
         table = pool.kind.table
         keys = self._sort in pool.row_sorts and joined
@@ -196,10 +212,8 @@ class Selection:
 
     def _part(self, condition: str, most: int) -> Listing:
         """Return the user's listing narrowed by an SQL condition, to its ``most`` lowest IDs."""
-        chosen = self._listing.chosen
-        narrowed = f"{chosen.condition or ' WHERE 1'} AND {condition}"
-        chosen = chosen._replace(condition=narrowed, page=f" LIMIT {most}", order="ASC")
-        return replace(self._listing, chosen=chosen)
+        chosen = self._listing.chosen.where(Condition(condition))
+        return replace(self._listing, chosen=chosen._replace(page=f" LIMIT {most}", order="ASC"))
 
     async def _bodies(self, ids: list[int], characters: int) -> AsyncIterator[list[Row]]:
         """Yield the ID and stored XML of these objects, in chunks of about ``characters``.
@@ -262,7 +276,11 @@ class Selection:
                 ids = [oid for oid in ids if oid in values and is_wanted(oid, values[oid])]
             if self._sort in pool.sorts:
                 keys = await self._values(pool.sorts[self._sort], ids)
-            elif self._sort in pool.row_sorts:
+            elif self._sort in pool.row_sorts and self._viewer.caller.is_admin:
+                keys = await self._values(_stored_key(pool.row, self._sort), ids)
+                if figure := pool.figures.get(self._sort):
+                    keys = await self._with_figure(figure, keys)
+            elif self._sort in pool.row_sorts:  # The API may conceal parts of objects from others.
                 rows = await self._read_rows(ids)
                 keys = {oid: sort_key(row[self._sort]) for oid, row in rows.items()}
             else:
@@ -270,6 +288,13 @@ class Selection:
             ids = [oid for oid in ids if oid in keys]
             yield _Found(ids, [groups[oid] for oid in ids], [keys[oid] for oid in ids])
             await pause()
+
+    async def _with_figure(self, figure: Figure, keys: dict[int, Any]) -> dict[int, Any]:
+        """Return the sort keys with a figure applied. Other calls run between its batches."""
+        for batch in batched([*keys.items()], BATCH):
+            keys |= figure(self._reader(), dict(batch))
+            await pause()
+        return keys
 
     async def _next_groups(self, condition: str) -> dict[int, Any]:
         """Map ID to group for the first ``INDEXED`` visible objects that match the SQL

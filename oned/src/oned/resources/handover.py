@@ -51,7 +51,7 @@ RESOURCES: tuple[Resource[Any], ...] = tuple(
 )
 """What a user can own in one zone. Marketplaces and their apps belong to the whole federation."""
 
-_OWNED = "SELECT oid, gid, length(CAST(body AS BLOB)) FROM {} AND uid = ?"
+_OWNED = "SELECT oid, gid, length(CAST(body AS BLOB)) FROM {} AND oid IN ({})"
 _OWNERS = (
     (
         ObjectType.USER,
@@ -117,7 +117,7 @@ def _of_kind(reader: Reader, resource: Resource[Any], uid: int) -> list[Owned]:
 
     The query does not wait for uncommitted changes, so it misses objects that they create.
     """
-    sql = _OWNED.format(resource.kind.live_rows)
+    sql = _OWNED.format(resource.kind.live_rows, resource.kind.ids_where("uid = ?", is_live=True))
     owned_rows: Any = reader.rows(*rows.loose(resource.kind.table, f"{sql} ORDER BY oid")(uid))
     return [Owned(resource, *row) for row in owned_rows]
 
@@ -126,7 +126,8 @@ def _staying(model: type[PoolObject], column: str, call: Call, owner: PoolObject
     """Return the IDs of the objects with ``owner`` in ``column``, except those being deleted."""
     kind = model.KIND
     lasting = f" AND lcm_state NOT IN {_ENDING}" if model is Vm else ""
-    sql = f"SELECT oid FROM {kind.live_rows} AND {column} = ?{lasting} ORDER BY oid LIMIT ?"  # noqa: S608
+    owned = kind.ids_where(f"{column} = ?", is_live=True)
+    sql = f"SELECT oid FROM {kind.live_rows} AND oid IN ({owned}){lasting} ORDER BY oid LIMIT ?"  # noqa: S608
     owned_rows = call.reader.rows(*rows.loose(kind.table, sql)(owner.oid, dependents.LIMIT))
     ids = {int(oid or 0) for (oid,) in owned_rows}
     if model is images.Image and ids:

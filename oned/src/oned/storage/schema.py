@@ -4,6 +4,7 @@
 other tables are local to a server.
 """
 
+from collections.abc import Iterator
 from typing import Any, get_type_hints
 
 from sqlalchemy import (
@@ -20,6 +21,7 @@ from sqlalchemy import (
 )
 
 from oned.conversion.history import NARROW_TABLES, TABLE_LEVELS
+from oned.model.pools import paths
 from oned.model.pools.objects import Kind
 from oned.model.tables import attributes
 from oned.model.tables.table import Table as Declaration
@@ -67,7 +69,23 @@ def _pool(kind: Kind) -> Table:
         ),
         *([Index(f"{name}_size", "uid", text(SIZE))] if kind.has_sizes else ()),
         *([Index(f"{name}_found", text(kind.found_by))] if kind.found_by else ()),
+        *_for_filters(kind),
     )
+
+
+def _for_filters(kind: Kind) -> Iterator[Index]:
+    """Yield the indexes that ``Kind.ids_where`` needs for list filters and for a user's objects."""
+    name = kind.table
+    live = [text(f"({kind.live})")] if kind.live else []
+    if not kind.taken_by:
+        yield Index(f"{name}_name", "name", *live)
+    if kind.is_indexed_by_owner:
+        if not kind.has_sizes:
+            yield Index(f"{name}_owner", "uid", *live)
+        yield Index(f"{name}_group", "gid", *live, "group_u")
+        yield Index(f"{name}_public", "other_u", *live, sqlite_where=text("other_u = 1"))
+    for tag in kind.filtered_by:
+        yield Index(f"{name}_{tag.lower()}", text(paths.number_in_sql(kind, tag)))
 
 
 def _declared(table: Declaration[Any]) -> Table:

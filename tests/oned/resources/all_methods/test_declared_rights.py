@@ -46,6 +46,6 @@ def test_others_are_for_everybody():
     refused |= {name for name in free if name.startswith("one.market") and name.endswith("db")}
     refused |= {"one.system.sql", "one.system.sqlquery"}
     others = {"one.system.version", "one.system.config", "one.zone.level", "one.user.logout"}
-    lists.add("one.zone.audit")
+    lists |= {"one.zone.audit", "one.system.find"}
     others |= {f"one.user.{name}" for name in ("enrollfactor", "checkcode", "spendcode")}
     assert free - lists - refused == others

@@ -1,11 +1,15 @@
 """Columns, sections and commands of every resource that has an owner."""
 
 from oned.cli.declare.parameters import Argument, Choice, Flag, permission_bits
-from oned.cli.declare.program import Column, Command, Section, identity, name
+from oned.cli.declare.program import Column, Command, Section, by_text, identity, name
 from oned.cli.declare.values import Value, text, word
 
-USER = Column("USER", "Owner", 8, text("UNAME"), left=True, numeric=text("UID"))
-GROUP = Column("GROUP", "Group", 8, text("GNAME"), left=True, numeric=text("GID"))
+USER = Column(
+    "USER", "Owner", 8, text("UNAME"), left=True, numeric=text("UID"), on_server=by_text("UNAME")
+)
+GROUP = Column(
+    "GROUP", "Group", 8, text("GNAME"), left=True, numeric=text("GID"), on_server=by_text("GNAME")
+)
 COLUMNS = (identity(), USER, GROUP, name())
 
 FACTS = (

@@ -13,7 +13,7 @@ from oned.cli.declare.parameters import (
     TemplateFile,
     Typed,
 )
-from oned.cli.declare.values import Value, size, text
+from oned.cli.declare.values import Value, numbered, size, text
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -35,6 +35,8 @@ class Column(NamedTuple):
         unitless: what it shows with ``--kilobytes``.
         alias: another name that options accept.
         symbolic: it holds symbols such as ``@1`` and no text of users, so CSV leaves it as it is.
+        on_server: turns a shown value into the server's list filter for it: a name and a value.
+            It raises ``ValueError`` if there is none.
     """
 
     name: str
@@ -49,6 +51,32 @@ class Column(NamedTuple):
     unitless: Value | None = None
     alias: str = ""
     symbolic: bool = False
+    on_server: Callable[[str], tuple[str, str | int]] | None = None
+
+
+def by_text(tag: str) -> Callable[[str], tuple[str, str]]:
+    """Return the ``Column.on_server`` of a column that shows the text of the element ``tag``."""
+
+    def on_server(shown: str) -> tuple[str, str]:
+        try:
+            float(shown or 0)
+        except ValueError:
+            return tag, shown
+        raise ValueError("--filter compares numbers by value, and the server would not")
+
+    return on_server
+
+
+def type_column(description: str, words: str) -> Column:
+    """Return the column TYPE, which shows that element's number as one of the ``words``."""
+    return Column(
+        "TYPE",
+        description,
+        4,
+        numbered("TYPE", words),
+        left=True,
+        on_server=lambda shown: ("TYPE", words.split().index(shown)),
+    )
 
 
 def identity(size: int = 4) -> Column:
@@ -58,7 +86,9 @@ def identity(size: int = 4) -> Column:
 
 def name(size: int = 15) -> Column:
     """Return the NAME column, which grows beyond ``size`` to fill the terminal."""
-    return Column("NAME", "Name", size, text("NAME"), left=True, expands=True)
+    return Column(
+        "NAME", "Name", size, text("NAME"), left=True, expands=True, on_server=by_text("NAME")
+    )
 
 
 def amount(title: str, description: str, path: str, unit: str) -> Column:
@@ -77,6 +107,7 @@ class Section(NamedTuple):
         columns: of the table.
         template: path of the element that is shown as a template.
         beside: a resource whose list is put into the object, for facts or columns that need it.
+        beside_by: an element of its objects, and the XPath of the values that it may have.
         optional: left out when ``rows`` finds nothing.
         apart: how many empty lines are before it.
         each: path of elements; the section is repeated for each, and is about that element.
@@ -97,6 +128,7 @@ class Section(NamedTuple):
     columns: tuple[Column, ...] = ()
     template: str = ""
     beside: str = ""
+    beside_by: tuple[str, str] = ("ID", "ID")
     optional: bool = False
     apart: int = 1
     each: str = ""

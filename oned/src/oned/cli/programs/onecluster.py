@@ -160,6 +160,7 @@ PROGRAM = Program(
                 ("CPU VENDORS", _mixed_vendors),
             ),
             beside="host",
+            beside_by=("CLUSTER_ID", "ID"),
         ),
         Section("CLUSTER TEMPLATE", template="TEMPLATE"),
         *(id_list(tag, f"{tag}/ID") for tag, _ in _MEMBERS),

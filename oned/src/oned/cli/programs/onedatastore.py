@@ -19,6 +19,7 @@ from oned.cli.declare.program import (
     id_list,
     identity,
     name,
+    type_column,
 )
 from oned.cli.declare.values import Value, count, free_share, joined, numbered, size, text, word
 
@@ -64,7 +65,7 @@ PROGRAM = Program(
         Column("AVAIL", "Free space, in percent", 3, _if_shared(free_share), left=True),
         Column("CLUSTERS", "Its clusters", 8, joined("CLUSTERS/ID", missing="-"), left=True),
         Column("IMAGES", "Number of images", 6, count("IMAGES/ID")),
-        Column("TYPE", "What it holds", 4, numbered("TYPE", "img sys fil bck"), left=True),
+        type_column("What it holds", "img sys fil bck"),
         Column("DS", "Datastore driver", 7, text("DS_MAD"), left=True),
         Column("TM", "Transfer driver", 7, text("TM_MAD"), left=True),
         Column("STAT", "State", 4, numbered("STATE", "on off"), left=True),

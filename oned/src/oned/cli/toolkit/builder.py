@@ -100,6 +100,9 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
         needs_more = user_table.needed(options).intersection(program.extended_columns)
         method = program.extended_pool if _EXTENDED.name in typed or needs_more else resource.pool
         parameters = inputs.values(session, program.pool_parameters, typed)
+        is_searched = bool(parameters) and isinstance(parameters[-1], str) and parameters[-1] != ""
+        wanted = {} if is_searched else user_table.on_server(options)
+        fetch = partial(session.narrowed, method, parameters, wanted)
 
         def rows(pool: _Element) -> list[_Element]:
             """Return the objects in ``pool``, after adding to the XML the data that columns
@@ -112,10 +115,10 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
             return objects
 
         if form is None:
-            user_table.show(lambda: rows(session.document(method, *parameters)), options)
+            user_table.show(lambda: rows(fetch()), options)
             return
         options.refuse_for_documents()
-        pool = session.document(method, *parameters)
+        pool = fetch()
         if options.filters:
             kept = table.filtered(rows(copy.deepcopy(pool)), options)
             _keep_only(pool, resource.word, {element.findtext("ID") for element in kept})

@@ -2,10 +2,12 @@
 
 import json
 from collections.abc import Collection, Iterable
+from functools import cache
 from typing import Any
 
 import click
 from lxml import etree
+lazy import yaml
 
 from oned.base.printable import CONTROLS, printable
 from oned.template import Attribute, Template, Value, Vector
@@ -26,13 +28,49 @@ def print_document(element: etree._Element, form: str, *, lists: Iterable[str] =
         if form == "json":
             text = printable(json.dumps(content, indent=2, ensure_ascii=False))
         else:
-            import yaml  # noqa: PLC0415 (slow to load, and few want it)
-
             # PyYAML escapes bidirectional controls only together with all else beyond ASCII.
-            is_plain = not any(CONTROLS.search(node.text or "") for node in element.iter())
-            text = yaml.safe_dump(content, sort_keys=False, allow_unicode=is_plain)
+            is_plain = not CONTROLS.search(etree.tostring(element, encoding=str, method="text"))
+            text = _as_yaml(content, is_plain=is_plain)
     # These formats are UTF-8 whatever the locale.
     click.echo(text.encode(), nl=form != "yaml")
+
+
+def _as_yaml(content: dict[str, Any], *, is_plain: bool) -> str:
+    """Return what ``as_data`` built as YAML. Unless ``is_plain``, all beyond ASCII is escaped.
+
+    ``yaml.dump`` would build a node for each value first, which takes most of its time.
+    """
+    resolve = yaml.resolver.Resolver().resolve
+    mapping = yaml.MappingStartEvent(None, None, implicit=True, flow_style=False)
+    sequence = yaml.SequenceStartEvent(None, None, implicit=True, flow_style=False)
+    mapping_end, sequence_end = yaml.MappingEndEvent(), yaml.SequenceEndEvent()
+    events: list[yaml.Event] = [yaml.StreamStartEvent(), yaml.DocumentStartEvent()]
+
+    @cache
+    def scalar(text: str) -> yaml.Event:
+        """Return the event of a text, which is quoted if it would be read as another type."""
+        is_text = resolve(yaml.ScalarNode, text, (True, False)) == "tag:yaml.org,2002:str"  # type: ignore[no-untyped-call]
+        return yaml.ScalarEvent(None, None, (is_text, True), text)
+
+    def add(value: Any) -> None:
+        if isinstance(value, str):
+            events.append(scalar(value))
+        elif isinstance(value, dict):
+            events.append(mapping)
+            for key, item in value.items():
+                events.append(scalar(key))
+                add(item)
+            events.append(mapping_end)
+        else:
+            events.append(sequence)
+            for item in value:
+                add(item)
+            events.append(sequence_end)
+
+    add(content)
+    events += yaml.DocumentEndEvent(), yaml.StreamEndEvent()
+    dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
+    return str(yaml.emit(events, Dumper=dumper, allow_unicode=is_plain))
 
 
 def _as_xml(element: etree._Element) -> str:

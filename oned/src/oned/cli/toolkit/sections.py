@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable, Iterator
+from typing import cast
 
 import click
 lazy from lxml.etree import _Element
@@ -37,7 +38,12 @@ def print_sections(session: Session, found: _Element, sections: Iterable[Section
             if section.optional and not rows:
                 continue
             if section.beside and (rows or section.facts):
-                found.append(session.pool(Resource(section.beside)))
+                tag, path = section.beside_by
+                ids = sorted(
+                    {it.text for it in cast("list[_Element]", found.xpath(path)) if it.text}
+                )
+                if ids:
+                    found.append(session.pool(Resource(section.beside), **{tag: ids}))
             if not is_first:
                 echo("\n" * section.apart, nl=False)
             if section.title:

@@ -2,14 +2,22 @@
 
 import functools
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
+from urllib.parse import urlencode
 
 import click
 from lxml import etree
 
-from oned.cli.client import ApiError, Client, ClientError, NoAnswerError, UnreachableError
+from oned.cli.client import (
+    ApiError,
+    Client,
+    ClientError,
+    NoAnswerError,
+    UnknownMethodError,
+    UnreachableError,
+)
 from oned.cli.command import EXIT_ERROR, print_next_step
 from oned.cli.failover import is_read
 from oned.cli.terminal import echo
@@ -19,6 +27,9 @@ RANGE = re.compile(r"(\d{1,18})\.\.(\d{1,18})")
 
 MAXIMUM_IDS = 100_000
 """The most IDs in one list, so that a mistyped range cannot run for hours."""
+
+_WHERE_MAX = 8192
+"""The characters of filters that ``one.system.find`` takes."""
 
 
 class Session:
@@ -40,6 +51,7 @@ class Session:
         self._connect = connect
         self.verbose = verbose
         self.is_directed = is_directed
+        self._can_find = True
 
     @functools.cached_property
     def client(self) -> Client:
@@ -86,13 +98,38 @@ class Session:
         except etree.XMLSyntaxError:
             raise ClientError(f"{method} did not answer with XML") from None
 
-    def pool(self, resource: Resource) -> etree._Element:
-        """Fetch the XML list of all objects of a kind that this user may see."""
+    def pool(self, resource: Resource, **wanted: Collection[str | int]) -> etree._Element:
+        """Fetch the XML list of the objects of a kind that this user may see.
+
+        Each keyword, such as ``NAME``, is a child element, which must have one of the given values.
+        """
         defaults: list[Any] = [
             getattr(parameter, "default", parameter)
             for parameter in resource.program.pool_parameters
         ]
-        return self.document(resource.pool, *defaults)
+        pool = self.narrowed(resource.pool, defaults, wanted)
+        for tag, values in wanted.items():
+            texts = set(map(str, values))
+            for element in pool.findall(resource.word):
+                if element.findtext(tag) not in texts:
+                    pool.remove(element)
+        return pool
+
+    def narrowed(
+        self, method: str, parameters: Sequence[Any], wanted: Mapping[str, Collection[str | int]]
+    ) -> etree._Element:
+        """Fetch a list, and ask the server to leave out the objects that fail the list filters.
+
+        The caller must filter too, since OpenNebula and earlier releases answer the entire list.
+        ``parameters`` are those of ``method``. With ``wanted``, only the first may limit the list.
+        """
+        where = urlencode(wanted, doseq=True, errors="replace")
+        if 0 < len(where) <= _WHERE_MAX and self._can_find:
+            try:
+                return self.document("one.system.find", method, where, *parameters[:1])
+            except UnknownMethodError:
+                self._can_find = False
+        return self.document(method, *parameters)
 
     def identify(self, resource: Resource, text: str) -> int:
         """Return the ID of the object whose ID or name is ``text``. Only a name is looked up.
@@ -102,8 +139,7 @@ class Session:
         """
         if re.fullmatch(r"\d{1,9}", text):
             return int(text)
-        matches = [item for item in self.pool(resource) if item.findtext("NAME") == text]
-        matches = [item for item in matches if item.tag == resource.word]
+        matches = self.pool(resource, NAME=[text]).findall(resource.word)
         if not matches:
             raise CommandError(f"{resource.word} named {text} not found.\n{_unseen(resource)}")
         if len(matches) > 1:

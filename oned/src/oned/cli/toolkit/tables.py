@@ -11,6 +11,7 @@ import re
 import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, fields
 from typing import Any
 lazy import csv
@@ -112,6 +113,17 @@ class Table:
         return {
             column.name for column in self.chosen([*(options.columns or self.default), *filtered])
         }
+
+    def on_server(self, options: ListOptions) -> dict[str, list[str | int]]:
+        """Return the server's list filters that each row passes if it matches ``--filter``."""
+        wanted = {}
+        is_each_needed = not options.any_filter or len(options.filters) == 1
+        for match in map(_FILTER.fullmatch, options.filters if is_each_needed else ()):
+            if match and match[2] == "=" and (convert := self._named(match[1]).on_server):
+                with suppress(ValueError):
+                    name, value = convert(match[3])
+                    wanted[name] = [value]
+        return wanted
 
     def _named(self, name: str) -> Column:
         """Return the column with this name or alias, ignoring case, or raise ``CommandError``."""

@@ -18,6 +18,7 @@ from oned.console.viewer import Viewer, parse
 from oned.console.views.base import Json
 from oned.model.calls import subjects, wording
 from oned.model.calls.failures import Code, Failure
+from oned.model.common import filters
 from oned.model.common.lists import ALL, FROM_START, TO_END, Listing
 from oned.template import types
 from oned.template.attributes import check_value
@@ -196,26 +197,29 @@ def options_of(
     viewer: Viewer,
     method: str,
     *parameters: int,
-    keep: Callable[[etree._Element], object] = lambda _object: True,
+    only: filters.Wanted = filters.NONE,
+    without: filters.Wanted = filters.NONE,
     detail: Callable[[etree._Element], str] = lambda _object: "",
     is_stored: bool = False,
 ) -> list[Option]:
     """Return an option for each object that a list method shows the user, sorted by name.
 
-    The values are IDs. Of a long list only the newest objects are returned, as ``PartialOptions``.
-    ``keep`` filters the objects' XML, and ``detail`` gives an option's secondary text.
+    The values are IDs. ``only`` and ``without`` are list filters. If many objects remain, only the
+    newest are returned, as ``PartialOptions``. ``detail`` gives an option's secondary text.
     ``is_stored`` skips costly data that the method joins to the stored XML. Namesakes get
     ``distinct_labels``.
     """
     listing: Listing = viewer.read(method, *(parameters or (ALL, FROM_START, TO_END)))
     if is_stored:
         listing = Listing(listing.chosen)
-    newest = replace(listing, chosen=listing.chosen._replace(order="DESC"))
-    rows, is_complete = listings.first_rows(viewer.services.database.reader, newest, LISTED)
+    reader = viewer.services.database.reader
+    chosen = filters.without(filters.only(reader, listing.chosen, only), without)
+    newest = replace(listing, chosen=chosen._replace(order="DESC"))
+    rows, is_complete = listings.first_rows(reader, newest, LISTED)
     elements = {
         int(element.findtext("ID", "")): element
         for element in parse(f"<POOL>{listing.show(rows)}</POOL>")
-        if element.tag == listing.chosen.kind.root and keep(element)
+        if element.tag == chosen.kind.root
     }
     labels = distinct_labels(
         (oid, element.findtext("NAME", ""), element.findtext("UNAME", ""))

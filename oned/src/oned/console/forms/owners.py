@@ -1,12 +1,10 @@
 """Forms that move a user to another group or transfer ownership, each in a single API call."""
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from typing import Any, ClassVar
-
-from lxml import etree
 
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, Refused, options_of
@@ -17,6 +15,7 @@ from oned.model.accounts import services
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure, action_error
+from oned.model.common import filters
 from oned.model.common.resource import Resource
 from oned.model.pools.objects import NO_OID, PoolObject
 from oned.resources import handover
@@ -28,12 +27,13 @@ _COLLEAGUE = "colleague"
 _SHARING = "The new group can use what was shared with the former one."
 
 
-def _users(form: Form, keep: Callable[[etree._Element], object] = lambda _it: True) -> list[Option]:
-    """Return options for the visible users that pass ``keep``, without the service account."""
+def _users(form: Form, only: filters.Wanted = filters.NONE) -> list[Option]:
+    """Return options for the visible users that pass ``only``, without the service account."""
     return options_of(
         form.viewer,
         "one.userpool.info",
-        keep=lambda user: user.findtext("NAME") != services.NAME and keep(user),
+        only=only,
+        without={"NAME": [services.NAME]},
         detail=lambda user: user.findtext("GNAME", ""),
         is_stored=True,
     )
@@ -232,7 +232,7 @@ class Move(_OfUser):
         yield Field("OBJECTS", "Their objects", hint=hint, is_required=True, options=options)
         if self.typed.get("OBJECTS") == _COLLEAGUE:
             members = set(viewer.call().load(Group, user.gid).users) - {self.id}
-            others = _users(self, lambda element: int(element.findtext("ID", "")) in members)
+            others = _users(self, {"ID": members})
             yield Field("OWNER", "Owner", is_required=True, options=others, supplies=("user_id",))
 
     def call(self) -> ApiCall:

@@ -12,7 +12,7 @@ from oned.resources.vms.attributes import SINGLES
 from oned.template import Vector, types
 
 _REPLACE = 0
-_DISKS = {str(int(it)) for it in (Type.OS, Type.CDROM, Type.DATABLOCK)}
+_DISKS = (Type.OS, Type.CDROM, Type.DATABLOCK)
 _CONTEXT = Vector({"NETWORK": "YES", "SSH_PUBLIC_KEY": "$USER[SSH_PUBLIC_KEY]"})
 
 
@@ -28,9 +28,7 @@ class NewTemplate(Form):
         yield Field("CPU", "CPU share", SINGLES["CPU"], hint="Empty: a core for each.")
         yield Field("MEMORY", "Memory", SINGLES["MEMORY"], "1024", is_required=True)
         viewer = self.viewer
-        disks = options_of(
-            viewer, "one.imagepool.info", keep=lambda image: image.findtext("TYPE") in _DISKS
-        )
+        disks = options_of(viewer, "one.imagepool.info", only={"TYPE": _DISKS}, is_stored=True)
         yield Field("IMAGE_ID", "Image", options=disks, supplies=("DISK",))
         networks = options_of(viewer, "one.vnpool.info")
         yield Field("NETWORK_ID", "Network", options=networks, supplies=("NIC",))

@@ -28,7 +28,7 @@ SIZES = tuple(_SIZES)
 _REASONS_SHOWN = 5
 DATASTORE_FAULTS = {"error": "has an error", "disabled": "disabled"}
 """The detail of an option, by the state of a datastore that should not be proposed."""
-_USABLE = {str(it.value) for it in (images.State.READY, images.State.USED)}
+_USABLE = (images.State.READY, images.State.USED)
 
 
 class VmForm(Form):
@@ -124,11 +124,11 @@ def network_options(viewer: Viewer) -> list[Option]:
 
 def image_options(viewer: Viewer, *wanted: images.Type) -> list[Option]:
     """Return options for the visible READY or USED images of these types, with their sizes."""
-    codes = {str(image_type.value) for image_type in wanted}
     return options_of(
         viewer,
         "one.imagepool.info",
-        keep=lambda image: image.findtext("TYPE") in codes and image.findtext("STATE") in _USABLE,
+        only={"TYPE": wanted, "STATE": _USABLE},
+        is_stored=True,
         detail=lambda image: wording.size(int(image.findtext("SIZE") or 0)),
     )
 
@@ -154,7 +154,8 @@ def datastore_options(
     options = options_of(
         viewer,
         "one.datastorepool.info",
-        keep=lambda store: store.findtext("TYPE") == str(wanted.value),
+        only={"TYPE": [wanted]},
+        is_stored=True,
         detail=lambda store: (
             DATASTORE_FAULTS.get(summaries.datastore_row(store)["state"]) or detail(store)
         ),

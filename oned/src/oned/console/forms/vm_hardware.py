@@ -227,13 +227,13 @@ class AttachGroup(VmForm):
 
     def fields(self) -> Iterator[Field]:
         """Ask for a security group that the NIC ``item`` does not have yet."""
-        present = set(map(str, filtering.group_ids(self.device("NIC"))))
+        present = filtering.group_ids(self.device("NIC"))
         yield _group(
             options_of(
                 self.viewer,
                 "one.secgrouppool.info",
                 is_stored=True,
-                keep=lambda group: group.findtext("ID") not in present,
+                without={"ID": present},
             )
         )
 

@@ -90,10 +90,7 @@ class ShareVm(VmForm):
         options = options_of(
             self.viewer,
             "one.userpool.info",
-            keep=lambda user: (
-                (has_rule or user.findtext("ID") != str(self.vm.uid))
-                and user.findtext("GID") != str(ONEADMIN)
-            ),
+            without={"ID": [] if has_rule else [self.vm.uid], "GID": [ONEADMIN]},
             is_stored=True,
         )
         return Field("USER_ID", "User", types.Integer(0), is_required=True, options=options)

@@ -5,8 +5,8 @@ cheap value that changes whenever the view must be read again. A *list row* is t
 object in a list, and *list groups* are the states or types by which a list can be filtered.
 ``oned.console.live`` maps names to views.
 
-- ``pools`` declares the lists, ``summaries`` builds their rows, and ``columns`` extracts their
-  search and sort values.
+- ``pools`` declares the lists, ``summaries`` builds their rows, and ``columns`` and ``figures``
+  find their search and sort values.
 - ``vms``, ``vm_keys``, ``vm_parts``, ``infrastructure``, ``objects`` and ``account`` show single
   objects.
 - ``overview`` is the start page, and ``zone`` shows the servers.

@@ -84,7 +84,6 @@ def vm_state(vm: str) -> str:
     return wording.state(_vm_state(vm).name)
 
 
-_host_id = by_number("HISTORY_RECORDS/HISTORY/HID", Vm.KIND)
 _host_name = text_of("HISTORY_RECORDS/HISTORY/HOSTNAME", Vm.KIND)
 _address = text_of(f"TEMPLATE/NIC|NIC_ALIAS|PCI/{_ADDRESSES}", Vm.KIND)
 _ERROR = BodyPath(None, "USER_TEMPLATE/ERROR")
@@ -93,11 +92,6 @@ _ERROR = BodyPath(None, "USER_TEMPLATE/ERROR")
 def vm_error_time(vm: str) -> int:
     """Return the Unix time in a VM's ERROR attribute, or 0 if it has none."""
     return messages.time_of(_ERROR.text(vm)) if _ERROR.may_be_in(vm) else 0
-
-
-def vm_host_id(vm: str) -> int:
-    """Return the ID of a VM's host, or -1 if the VM is not on a host."""
-    return int(_host_id(vm)) if _vm_state(vm).is_on_host else -1
 
 
 def vm_host(vm: str) -> str | float:

@@ -10,8 +10,8 @@ from oned.console import peers, tasks
 from oned.console.views.base import Json, View, numbers, texts
 from oned.console.views.pools import POOLS
 from oned.model import work_phrases
-from oned.model.calls.access import numbers as sql_list
 from oned.model.calls.failures import Failure
+from oned.model.common import filters
 from oned.model.common.lists import Chosen
 from oned.model.tables import orders
 from oned.resources.vms.lifecycle.store import OPERATIONS
@@ -81,8 +81,7 @@ class LocalOperationsView(View):
                 # A VM that is DONE may still have a host to clean up.
                 method = ("one.vmpool.info", -2, -1, -1, -2) if kind == "vm" else None
                 chosen: Chosen = viewer.read(*(method or POOLS["images"].method)).chosen
-                only = f"{chosen.condition or ' WHERE 1'} AND oid IN ({sql_list(frozenset(ids))})"
-                rows = reader.rows(*chosen._replace(condition=only).ids())
+                rows = reader.rows(*filters.only(reader, chosen, {"ID": ids}).ids())
                 visible[kind] = [int(oid or 0) for (oid,) in rows]
         self._is_busy = any(visible.values())
         return visible

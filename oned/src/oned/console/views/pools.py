@@ -4,6 +4,7 @@ A ``Pool`` describes one list. Backups and other images are in separate lists.
 """
 
 from collections.abc import Callable, Hashable, Iterator, Mapping
+from dataclasses import replace
 from functools import cached_property
 from itertools import filterfalse, islice
 from typing import Any
@@ -13,10 +14,11 @@ from lxml import etree
 from oned.console import search, vm_usage
 from oned.console.cache import Column
 from oned.console.names import Names
-from oned.console.selection import Classifier, Pool, Selection
-from oned.console.views import columns, summaries
+from oned.console.selection import Classifier, Figure, Pool, Selection
+from oned.console.views import columns, figures, summaries
 from oned.console.views.base import Json, View
 from oned.console.views.columns import by_number, by_text, grouped
+from oned.model.accounts import quotas
 from oned.model.accounts.denials import DENIALS
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -36,7 +38,6 @@ _BY_NAME = {"name": by_text("NAME"), "owner": by_text("UNAME")}
 _BY_SIZE_AND_AGE = {"size_mb": by_number("SIZE"), "created": by_number("REGTIME")}
 QUOTA_TABLES = ("user_quotas", "group_quotas", "quota_usage", "system_attributes")
 
-_DATASTORE_ID = by_number("DATASTORE_ID")
 _TYPE = by_number("TYPE")
 _VROUTER = columns.text_of("TEMPLATE/VROUTER", VmTemplate.KIND)
 _IMAGE_GROUP = grouped("STATE", summaries.IMAGE_GROUPS, "busy")
@@ -100,9 +101,16 @@ def _of_images(row_sorts: str, *, are_backups: bool) -> Pool:
         groups=("ready", "used", "busy", "disabled", "error"),
         group_of=_images(are_backups=are_backups),
         sorts={**_BY_SIZE_AND_AGE, "datastore": by_text("DATASTORE"), "group": _IMAGE_GROUP},
+        figures={"vms": figures.members("IMAGE/VMS"), "vm": figures.first_member("IMAGE/VMS")},
+        only={} if are_backups else {"TYPE": sorted(set(images.Type) - {images.Type.BACKUP})},
         joined=("object_references",),
         newest_first=True,
     )
+
+
+def _usage(holder: quotas.Holder) -> dict[str, Figure]:
+    """Return the figures for the VMs and the memory that users or groups use."""
+    return {"vms": figures.used(holder, "VMS"), "memory_mb": figures.used(holder, "MEMORY")}
 
 
 POOLS = {
@@ -138,6 +146,7 @@ POOLS = {
         "state images free_mb",
         groups=tuple(summaries.DATASTORE_GROUPS.values()),
         group_of=grouped("TYPE", summaries.DATASTORE_GROUPS, "image"),
+        figures={"images": figures.members("DATASTORE/IMAGES")},
         joined=("image_pool",),
     ),
     "images": _of_images("type vms", are_backups=False),
@@ -156,6 +165,7 @@ POOLS = {
         ("one.vnpool.info", *_EVERYONES),
         summaries.network_row,
         "first driver bridge used",
+        figures={"used": figures.leases},
         joined=("leases",),
     ),
     "secgroups": _pool(
@@ -181,6 +191,7 @@ POOLS = {
         "group_name driver vms memory_mb",
         groups=("enabled", "disabled"),
         group_of=grouped("ENABLED", {1: "enabled"}, "disabled"),
+        figures=_usage(quotas.USERS),
         joined=(*QUOTA_TABLES, DENIALS.name),
     ),
     "groups": _pool(
@@ -188,6 +199,7 @@ POOLS = {
         ("one.grouppool.info",),
         summaries.group_row,
         "users vms memory_mb",
+        figures=_usage(quotas.GROUPS) | {"users": figures.members("GROUP/USERS")},
         joined=QUOTA_TABLES,
     ),
 }
@@ -199,7 +211,11 @@ class ListView(View):
     @cached_property
     def _selection(self) -> Selection:
         """The user's objects in the queried list, filtered and sorted as the query asks."""
-        pool = POOLS[self.query.view]
+        query = self.query
+        pool = POOLS[query.view]
+        asked = {"HID": query.host if query.view == "vms" else -1, "DATASTORE_ID": query.datastore}
+        only = {name: [oid] for name, oid in asked.items() if oid >= 0}
+        pool = replace(pool, only={**only, **pool.only})
         filters = list(self._filters())
         return Selection(self.viewer, self.shared.cache, pool, filters, self._stored_sort())
 
@@ -217,12 +233,8 @@ class ListView(View):
         return iter(sorted(ids, key=lambda oid: oid != wanted))
 
     def _filters(self) -> Iterator[tuple[Column, Classifier]]:
-        """Yield a column and its predicate for each filter in the query, such as host or search."""
+        """Yield a column and its predicate for each filter in the query, such as a search."""
         query = self.query
-        if query.host >= 0 and query.view == "vms":
-            yield columns.vm_host_id, lambda _oid, host: host == query.host
-        if query.datastore >= 0:
-            yield _DATASTORE_ID, lambda _oid, datastore: datastore == query.datastore
         if query.image >= 0:
             yield columns.vm_images, lambda _oid, used: query.image in used
         if query.gid >= 0:

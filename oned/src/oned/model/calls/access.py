@@ -180,25 +180,41 @@ class Condition(NamedTuple):
     parameters: tuple[Value, ...] = ()
 
 
+def any_of(conditions: Sequence[Condition]) -> Condition:
+    """Join conditions with OR. Without any, the result selects all rows."""
+    parameters = tuple(value for each in conditions for value in each.parameters)
+    return Condition(" OR ".join(each.sql for each in conditions), parameters)
+
+
 def visible(
     caller: Caller, kind: Kind, rules: Rules, reader: Reader, *, only_own: bool = False
 ) -> Condition:
     """Build the SQL condition that selects the objects of ``kind`` that the caller may list.
 
+    An empty condition selects all rows. Administrators always get that one.
+    """
+    return any_of(grounds(caller, kind, rules, reader, only_own=only_own))
+
+
+def grounds(
+    caller: Caller, kind: Kind, rules: Rules, reader: Reader, *, only_own: bool = False
+) -> list[Condition]:
+    """Return a condition for each reason why the caller may list objects; none if they see all.
+
     These are the caller's own objects and, unless ``only_own``, those on which permissions or ACL
-    rules grant USE. An empty condition selects all rows. Administrators always get that one.
+    rules grant USE.
     """
     if caller.is_admin:
-        return Condition()
+        return []
     # A session restricted to one group has no owner rights in other groups.
     is_limited = caller.restricted and kind.type is not ObjectType.USER
     owned = f"uid = ? AND gid IN ({numbers(caller.groups)})" if is_limited else "uid = ?"
     if only_own:
-        return Condition(owned, (caller.uid,))
+        return [Condition(owned, (caller.uid,))]
     granted = rules.visible(caller, kind.type)
     if granted.everything and not kind.private_in:
-        return Condition()
-    conditions = [owned, "other_u = 1", f"group_u = 1 AND gid IN ({numbers(caller.groups)})"]
+        return []
+    conditions = ["other_u = 1", f"group_u = 1 AND gid IN ({numbers(caller.groups)})"]
     public = (
         " AND ".join(f"oid NOT IN (SELECT oid FROM {table})" for table in kind.private_in) or "1"  # noqa: S608
     )
@@ -212,7 +228,7 @@ def visible(
         conditions.append(f"oid IN ({numbers(granted.oids)})")
     if granted.gids:
         conditions.append(f"gid IN ({numbers(granted.gids)})")
-    return Condition(" OR ".join(conditions), (caller.uid,))
+    return [Condition(owned, (caller.uid,)), *map(Condition, conditions)]
 
 
 def _members(reader: Reader, kind: Kind, cluster_id: int) -> set[int]:

@@ -8,6 +8,7 @@ Begin reading at ``resource``, and then ``verbs``.
 
 verbs          info, lists, update, rename and delete; ``ownership`` has chmod, chown and locks
 lists          selects the objects of a list; ``joins`` adds ID sets to their XML
+filters        narrows a list to a name, an owner or a type
 checks         validates templates; ``restrictions`` compares restricted attributes
 guards         keeps the protective attributes that an update omits
 former_defaults  keeps an unsafe default for the stored objects that depend on it

@@ -20,7 +20,7 @@ _OF_USER = (
 _OF_GROUP = (
     "SELECT count(*), coalesce(sum(size), 0), sum(CASE WHEN oid = ? THEN size END) FROM"
     " (SELECT oid, length(CAST(body AS BLOB)) AS size FROM {table} INDEXED BY {table}_access"
-    " WHERE gid = ? LIMIT -1)"
+    " WHERE oid IN (SELECT oid FROM {table} WHERE gid = ?) LIMIT -1)"
 )
 """``LIMIT`` keeps the subquery apart, so that every SQLite takes the sizes from the index."""
 _SIZE = (

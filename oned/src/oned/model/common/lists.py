@@ -7,17 +7,21 @@ from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from oned.model.access.acl import ObjectType
 from oned.model.calls import access
 from oned.model.calls.access import Condition
 from oned.model.calls.call import Call
 from oned.model.calls.failures import wrong_parameter
-from oned.model.pools.objects import Kind
-from oned.model.tables.entry import Row, Statement, Value
+from oned.model.pools.objects import MODELS, Kind
+from oned.model.tables.entry import Reader, Row, Statement, Value
 
 GROUP, MINE, ALL, MINE_AND_GROUP = -4, -3, -2, -1
 """Values of a pool's filter; a number from 0 is a user's id."""
 
 FROM_START = TO_END = -1
+
+FEW = 1000
+"""With this many candidates, collecting them for each query may cost more than it saves."""
 
 _PAGE = " LIMIT ? OFFSET ?"
 
@@ -27,7 +31,8 @@ class Chosen(NamedTuple):
 
     Attributes:
         source: a table with another form of the bodies, to read instead of the pool.
-        index_suffix: the end of the index's name.
+        is_live: it skips ended objects, such as terminated VMs, through an index.
+        is_narrow: an index names its candidates, so that it does not pass over the entire pool.
     """
 
     kind: Kind
@@ -36,17 +41,28 @@ class Chosen(NamedTuple):
     order: str
     parameters: tuple[Value, ...]
     source: str = ""
-    index_suffix: str = "access"
+    is_live: bool = False
+    is_narrow: bool = False
 
-    def only_live(self) -> Chosen:
-        """Return a selection that skips ended objects, such as terminated VMs, through an index."""
-        condition = f"{self.condition or ' WHERE 1'} AND {self.kind.live}"
-        return self._replace(condition=condition, index_suffix="live") if self.kind.live else self
+    def where(self, further: Condition) -> Chosen:
+        """Return the part of the selection that also meets a condition. The page comes after it."""
+        if not further.sql:
+            return self
+        end = len(self.parameters) - self.page.count("?")
+        return self._replace(
+            condition=f"{self.condition or ' WHERE 1'} AND ({further.sql})",
+            parameters=(*self.parameters[:end], *further.parameters, *self.parameters[end:]),
+        )
+
+    def among(self, ids: Condition) -> Chosen:
+        """Return the part of the selection whose IDs the query ``ids`` finds."""
+        return self.where(Condition(f"oid IN ({ids.sql})", ids.parameters))._replace(is_narrow=True)
 
     @property
     def _rows(self) -> str:
         """The SQL after FROM: the table, its index and the WHERE clause."""
-        return f"{self.kind.table} INDEXED BY {self.kind.table}_{self.index_suffix}{self.condition}"
+        index = "live" if self.is_live else "access"
+        return f"{self.kind.table} INDEXED BY {self.kind.table}_{index}{self.condition}"
 
     def objects(self) -> Statement:
         """Build the query for ids and bodies. It streams rows without sorting or buffering."""
@@ -66,10 +82,10 @@ class Chosen(NamedTuple):
         """
         if self.page != _PAGE:
             return self
-        *others, limit, _offset = self.parameters
         bound = "oid >= ?" if self.order == "ASC" else "oid <= ?"
-        condition = f"{self.condition or ' WHERE 1'} AND {bound}"
-        return self._replace(condition=condition, parameters=(*others, first, limit, 0))
+        return self._replace(parameters=(*self.parameters[:-1], 0)).where(
+            Condition(bound, (first,))
+        )
 
     def ids(self) -> Statement:
         """Build the query for the ids alone, in ascending order."""
@@ -154,6 +170,7 @@ def choose(
     start: int = FROM_START,
     end: int = TO_END,
     where: Condition = Condition(),  # noqa: B008  # immutable
+    is_live: bool = False,
 ) -> Chosen:
     """Select the objects that match the filter and that the caller may see.
 
@@ -164,32 +181,48 @@ def choose(
         start: lowest id, or the offset of a page.
         end: highest id; below -1 it is the length of a page, negated.
         where: a further condition.
+        is_live: skip ended objects, such as terminated VMs.
 
     Raises:
         Failure: the filter is invalid.
     """
-    conditions = []
-    parameters = list[Value]()
-    may_see = access.visible(
+    by_owner = _by_owner(call, filter_flag)
+    may_see = access.grounds(
         call.caller, kind, call.rules, call.reader, only_own=filter_flag == MINE
     )
-    for text, values in (by_filter(call, filter_flag), may_see, where):
-        if text:
-            conditions.append(f"({text})")
-            parameters.extend(values)
-    page = ""
-    if end >= TO_END:
-        if start > FROM_START:
-            conditions.append("oid >= ?")
-            parameters.append(start)
-        if end > TO_END:
-            conditions.append("oid <= ?")
-            parameters.append(end)
-    else:
-        page = _PAGE
-        parameters += [-end, max(start, 0)]
-    condition = f" WHERE {' AND '.join(conditions)}" if conditions else ""
-    return Chosen(kind, condition, page, _order(call), tuple(parameters))
+    chosen = Chosen(kind, "", "", _order(call), (), is_live=is_live and bool(kind.live))
+    for condition in (
+        Condition(kind.live if is_live else ""),
+        *map(access.any_of, (by_owner, may_see)),
+        where,
+    ):
+        chosen = chosen.where(condition)
+    # Collecting candidates would also visit all of an owner's ended objects.
+    is_indexed = kind.is_indexed_by_owner and (is_live or not kind.live)
+    for conditions in filter(None, (by_owner, may_see) if is_indexed else ()):
+        queries = (kind.ids_where(each.sql, is_live=is_live) for each in conditions)
+        ids = Condition(" UNION ALL ".join(queries), access.any_of(conditions).parameters)
+        if are_few(call.reader, ids):
+            chosen = chosen.among(ids)
+            break
+    if end < TO_END:
+        return chosen._replace(page=_PAGE, parameters=(*chosen.parameters, -end, max(start, 0)))
+    if start > FROM_START:
+        chosen = chosen.where(Condition("oid >= ?", (start,)))
+    return chosen.where(Condition("oid <= ?", (end,))) if end > TO_END else chosen
+
+
+def few_visible(call: Call, of: ObjectType) -> list[int] | None:
+    """Return the IDs of the live objects that the caller may see, or None if they may be many."""
+    chosen = choose(call, MODELS[of].KIND, is_live=True)
+    return (
+        [int(oid or 0) for (oid,) in call.reader.rows(*chosen.ids())] if chosen.is_narrow else None
+    )
+
+
+def are_few(reader: Reader, ids: Condition) -> bool:
+    """Return True if the query ``ids`` has fewer than ``FEW`` rows. It reads no more than that."""
+    return not reader.rows(f"{ids.sql} LIMIT 1 OFFSET {FEW - 1}", ids.parameters)
 
 
 def _order(call: Call) -> str:
@@ -200,15 +233,21 @@ def _order(call: Call) -> str:
 
 def by_filter(call: Call, filter_flag: int) -> Condition:
     """Build the SQL condition on owner and group for a list's filter, or raise ``Failure``."""
+    return access.any_of(_by_owner(call, filter_flag))
+
+
+def _by_owner(call: Call, filter_flag: int) -> list[Condition]:
+    """Return the conditions of which a list's filter demands one, or raise ``Failure``."""
     caller = call.caller
+    mine = Condition("uid = ?", (caller.uid,))
     if filter_flag == ALL:
-        return Condition()
+        return []
     if filter_flag == MINE:
-        return Condition("uid = ?", (caller.uid,))
+        return [mine]
     if filter_flag == GROUP:
-        return Condition("gid = ?", (caller.gid,))
+        return [Condition("gid = ?", (caller.gid,))]
     if filter_flag == MINE_AND_GROUP:
-        return Condition(f"uid = ? OR gid IN ({access.numbers(caller.groups)})", (caller.uid,))
+        return [mine, Condition(f"gid IN ({access.numbers(caller.groups)})")]
     if filter_flag >= 0:
-        return Condition("uid = ?", (filter_flag,))
+        return [Condition("uid = ?", (filter_flag,))]
     raise wrong_parameter("Incorrect filter_flag")

@@ -55,6 +55,7 @@ class Kind:
             ``oned.model.tables.levels``.
         has_sizes: the sizes of an owner's objects can be summed without reading them.
         found_by: an SQL expression over the body, which gets an index.
+        filtered_by: the tags of numbers by which lists can be filtered. Each gets an index.
         live: an SQL condition for the objects that have not ended, if ended ones are kept.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
@@ -74,6 +75,7 @@ class Kind:
     level: int = FLOOR
     has_sizes: bool = False
     found_by: str = ""
+    filtered_by: tuple[str, ...] = ()
     called: str = ""
     stored_in: str = ""
     private_in: tuple[str, ...] = ()
@@ -89,6 +91,19 @@ class Kind:
         """
         index = "live" if self.live else "access"
         return f"{self.table} INDEXED BY {self.table}_{index} WHERE {self.live or 1}"
+
+    @property
+    def is_indexed_by_owner(self) -> bool:
+        """Whether indexes find objects by owner and group. That is so if tenants create them."""
+        return self.per_owner or ("UID" in self.tags and not self.taken_by)
+
+    def ids_where(self, condition: str, *, is_live: bool) -> str:
+        """Return a query for the IDs that pass an SQL ``condition``, which an index should serve.
+
+        ``is_live`` skips ended objects, in the form that those indexes have.
+        """
+        live = f" AND ({self.live}) = 1" if is_live and self.live else ""
+        return f"SELECT oid FROM {self.table} WHERE {condition}{live}"  # noqa: S608
 
     @property
     def word(self) -> str:

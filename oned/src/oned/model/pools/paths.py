@@ -415,3 +415,16 @@ class BodyFields:
         for path, replacement in zip(self._paths, new, strict=True):
             body = path.replace(body, replacement)
         return body
+
+
+def number_in_sql(kind: Declared, tag: str) -> str:
+    """Return an SQL expression for the number in a child of the root, which precedes any template.
+
+    The search begins at the end of the last CDATA before it. Users' text cannot imitate that end,
+    because it never contains ``]]>``.
+    """
+    before = kind.elements[: _position(kind, tag)]
+    assert not any(element.is_template for element in before), tag
+    quoted = [it.tag for it in before if it.usual and not it.usual.is_escaped]
+    rest = f"substr(body, instr(body, ']]></{quoted[-1]}>'), 512)" if quoted else "body"
+    return f"CAST(substr({rest}, instr({rest}, '<{tag}>') + {len(tag) + 2}, 18) AS INTEGER)"

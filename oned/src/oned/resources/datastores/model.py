@@ -60,6 +60,7 @@ class Datastore(Member):
             *(references("images"), TEMPLATE),
         ),
         taken_by="DATASTORE",
+        filtered_by=("TYPE",),
         last_id=99,
         last_counts=True,
         shared=False,

@@ -97,6 +97,7 @@ class Host(PoolObject):
             *(ids("vms"), TEMPLATE, constant("MONITORING")),
         ),
         taken_by="HOST",
+        filtered_by=("CLUSTER_ID",),
         shared=False,
     )
 

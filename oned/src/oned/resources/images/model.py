@@ -124,6 +124,7 @@ class Image(PoolObject):
             *(INCREMENTS, DISK_IDS),
         ),
         found_by=SOURCE_END.format("body"),
+        filtered_by=("TYPE", "STATE", "DATASTORE_ID"),
         taken_by="IMAGE",
         per_owner=True,
         shared=False,

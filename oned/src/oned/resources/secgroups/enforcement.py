@@ -5,7 +5,7 @@ address ranges that they name, writes one row, however many VMs have the group.
 """
 
 import json
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from oned.agent.protocol.rulesets import Port, Ruleset
@@ -49,13 +49,18 @@ _ON_HOST = rows.loose(
     " CROSS JOIN vm_pool INDEXED BY vm_pool_access ON oid = vm"
     " WHERE host_id = ? AND vm > ? ORDER BY vm LIMIT 64",
 )
-_MEMBERS = rows.loose(
-    PORTS.name,
-    "SELECT members.vm, host_id, is_confirmed, host_id IS NULL AND EXISTS"
-    " (SELECT 1 FROM placements WHERE vm = members.vm AND placements.host_id >= 0)"
+_STATES = (
+    "SELECT members.vm, ports.host_id, is_confirmed, ports.host_id IS NULL AND EXISTS"
+    " (SELECT 1 FROM placements WHERE vm = members.vm AND placements.host_id >= 0),"
+    " (SELECT digest FROM firewall_generations WHERE host_id = ports.host_id AND group_id = ?1),"
+    " EXISTS (SELECT 1 FROM firewall_errors WHERE host_id = ports.host_id)"
     " FROM (SELECT vm FROM secgroup_vms"
-    " WHERE group_id = ? AND vm > ? ORDER BY vm LIMIT ?) AS members"
-    " LEFT JOIN firewall_ports AS ports ON ports.vm = members.vm AND instr(body, ?) ORDER BY 1",
+    " WHERE group_id = ?1 AND vm > ?2{} ORDER BY vm LIMIT ?3) AS members"
+    " LEFT JOIN firewall_ports AS ports ON ports.vm = members.vm AND instr(body, ?4) ORDER BY 1"
+)
+_MEMBERS = rows.loose(PORTS.name, _STATES.format(""))
+_SOME_MEMBERS = rows.loose(
+    PORTS.name, _STATES.format(" AND vm IN (SELECT value FROM json_each(?5))")
 )
 
 
@@ -235,8 +240,12 @@ def is_current(call: Call, row: Ports) -> bool:
     return row.is_confirmed == LOADED and call.sliced("is current", compare)
 
 
-def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str]]:
+def find_states(
+    call: Call, oid: int, compiler: Compiler, among: Sequence[int] | None = None
+) -> Steps[dict[int, str]]:
     """Return UPDATED, OUTDATED or ERROR for each VM of group ``oid``, by the VM's ID.
+
+    ``among`` limits the VMs.
 
     A VM without a host is UPDATED. One that has the group only on unfiltered NICs is OUTDATED,
     except in ``default``, which such a network lists without asking for it.
@@ -244,22 +253,19 @@ def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str
     reader = call.reader
     states = dict[int, str]()
     last = -1
-    ready = None
-    failing = set[int]()
-    while page := reader.rows(*_MEMBERS(oid, last, PAGE, f'"{oid}"')):
-        for vm, host_id, state, is_unfiltered in page:
+    current = None
+    query, ids = (_MEMBERS, ()) if among is None else (_SOME_MEMBERS, (str(among),))
+    while page := reader.rows(*query(oid, last, PAGE, f'"{oid}"', *ids)):
+        for vm, host_id, state, is_unfiltered, digest, has_failed in page:
             lacks_it = is_unfiltered and oid != DEFAULT
             states.setdefault(last := int(vm or 0), OUTDATED if lacks_it else UPDATED)
             if host_id is None:
                 continue
-            if ready is None:
-                digest = yield from compiler.generation(oid)
-                loaded = GENERATIONS.find(reader, group_id=oid)
-                ready = {it.host_id for it in loaded if it.digest == digest}
-                failing = {it.host_id for it in ERRORS.find(reader)}
-            if host_id in failing or state == WITHHELD:
+            if current is None:
+                current = yield from compiler.generation(oid)
+            if has_failed or state == WITHHELD:
                 states[last] = ERROR
-            elif state != LOADED or host_id not in ready:
+            elif state != LOADED or digest != current:
                 states[last] = OUTDATED
         yield len(page) * QUERY // 16
     yield QUERY // 2

@@ -11,7 +11,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.slices import QUERY, Steps
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, secrecy, verbs, weak_references
+from oned.model.common import checks, footprint, lists, secrecy, verbs, weak_references
 from oned.model.common.resource import Resource
 from oned.model.common.weak_references import ById
 from oned.model.pools.objects import NO_OID
@@ -55,20 +55,32 @@ def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> N
 
 def _with_vms(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
     """Return the groups' XML with UPDATED_VMS and their other lists of VMs filled in."""
-    lists = call.sliced(("VMs of", *oids), partial(_vm_lists, oids=oids))
-    return [_LISTS.replace(body, *it) for body, it in zip(bodies, lists, strict=True)]
+    onlooking = {
+        oid
+        for oid, body in zip(oids, bodies, strict=True)
+        if not call.caller.is_admin and secrecy.is_onlooker_of(call, _KIND.type, body)
+    }
+    elements = call.sliced(("VMs of", *oids), partial(_vm_lists, oids=oids, onlooking=onlooking))
+    return [_LISTS.replace(body, *it) for body, it in zip(bodies, elements, strict=True)]
 
 
-def _vm_lists(call: Call, oids: list[int]) -> Steps[list[list[str]]]:
-    """Return each group's XML elements UPDATED_VMS, OUTDATED_VMS, UPDATING_VMS and ERROR_VMS."""
+def _vm_lists(call: Call, oids: list[int], onlooking: set[int]) -> Steps[list[list[str]]]:
+    """Return each group's XML elements UPDATED_VMS, OUTDATED_VMS, UPDATING_VMS and ERROR_VMS.
+
+    For the groups in ``onlooking``, VMs that will be concealed from the caller may be left out.
+    """
     compiler = Compiler(call)
-    lists = []
+    visible = lists.few_visible(call, ObjectType.VM) if onlooking else None
+    elements = []
     for oid in oids:
+        states = yield from enforcement.find_states(
+            call, oid, compiler, visible if oid in onlooking else None
+        )
         ids: dict[str, list[str]] = {state: [] for state in STATES}
-        for vm, state in (yield from enforcement.find_states(call, oid, compiler)).items():
+        for vm, state in states.items():
             ids[state].append(f"<ID>{vm}</ID>")
-        lists.append([f"<{key}_VMS>{''.join(it)}</{key}_VMS>" for key, it in ids.items()])
-    return lists
+        elements.append([f"<{key}_VMS>{''.join(it)}</{key}_VMS>" for key, it in ids.items()])
+    return elements
 
 
 RESOURCE: Resource[SecurityGroup] = Resource(

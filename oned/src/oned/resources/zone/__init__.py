@@ -8,6 +8,7 @@ Begin with ``zones``, which has the zone object and adds and removes servers.
 - ``addresses``, ``clock`` and ``one_key`` accept new addresses, a new time and a new key
 - ``credentials`` turns on the protection of credentials at rest
 - ``audit`` searches the audit trail, and ``backup_reports`` stores the status of backups
+- ``finding`` filters any list of objects
 - ``journals`` selects the obsolete journals of a host
 - ``database`` serves ``onedb``, and ``unsupported`` refuses raw SQL
 - ``activation`` takes over the hosts of a zone that was imported from OpenNebula

@@ -98,14 +98,15 @@ def forceupdate(session: Session, typed: inputs.Words) -> None:
     Disabled and offline hosts are skipped.
     """
     [cluster] = inputs.values(session, [_IN_CLUSTER], typed)
-    hosts = {number(host, "ID"): host for host in session.pool(_HOST)}
+    named = session.identify_all(_HOST, typed[_HOSTS.name]) if _HOSTS.name in typed else []
+    wanted = {"ID": named} if named else {"CLUSTER_ID": [cluster]} if cluster >= 0 else {}
+    hosts = {number(host, "ID"): host for host in session.pool(_HOST, **wanted)}
     skipped = {
         oid
         for oid, host in hosts.items()
         if STATE(host) in {"DISABLED", "OFFLINE"} or cluster not in {-1, number(host, "CLUSTER_ID")}
     }
-    named = session.identify_all(_HOST, typed[_HOSTS.name]) if _HOSTS.name in typed else hosts
-    ids = [oid for oid in named if oid not in skipped]
+    ids = [oid for oid in named or hosts if oid not in skipped]
     # Enabling a host puts it into INIT, which starts a check.
     session.act(_HOST, ids, "updating", lambda oid: session.call("one.host.status", oid, 0))
 

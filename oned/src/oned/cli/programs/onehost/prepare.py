@@ -156,7 +156,7 @@ def _next_commands(session: Session, drivers: Mapping[str, str], *, is_storage: 
     """Return the lines that say what to type next for each prepared host."""
     if is_storage:
         return [f"Prepared. Name it in a datastore: BRIDGE_LIST = {name}" for name in drivers]
-    registered = {host.findtext("NAME") for host in session.pool(Resource("host"))}
+    registered = {host.findtext("NAME") for host in session.pool(Resource("host"), NAME=[*drivers])}
     lines = ["Prepared. Next:"]
     for name, driver in drivers.items():
         if name in registered:

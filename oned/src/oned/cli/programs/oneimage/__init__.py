@@ -35,6 +35,7 @@ from oned.cli.declare.program import (
     Program,
     Section,
     amount,
+    type_column,
 )
 from oned.cli.declare.values import if_set, local_time, numbered, size, text
 from oned.cli.programs.oneimage import backups
@@ -115,7 +116,7 @@ PROGRAM = Program(
         *ownership.COLUMNS,
         Column("DATASTORE", "Its datastore", 10, text("DATASTORE"), left=True),
         amount("SIZE", "Size", "SIZE", "M"),
-        Column("TYPE", "Type", 4, numbered("TYPE", "OS CD DB KL RD CX BK FS"), left=True),
+        type_column("Type", "OS CD DB KL RD CX BK FS"),
         Column("PERSISTENT", "Whether changes are kept", 3, _PERSISTENT),
         Column("STAT", "State", 4, _STATE, left=True),
         Column("RVMS", "Number of VMs that use it", 4, text("RUNNING_VMS")),

@@ -161,7 +161,7 @@ class _Upload:
             return int(server.call("one.image.allocate", text, datastore, unchecked))
         except ApiError:
             wanted = [self._template.get("NAME"), self._template.get("SHA256"), str(datastore)]
-            for image in server.document("one.imagepool.info", *_MINE):
+            for image in server.narrowed("one.imagepool.info", _MINE, {"NAME": wanted[:1]}):
                 actual = [
                     image.findtext(path) for path in ("NAME", "TEMPLATE/SHA256", "DATASTORE_ID")
                 ]

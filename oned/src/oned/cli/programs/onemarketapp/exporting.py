@@ -88,7 +88,7 @@ class Export:
         template = apps.parsed(app, "APPTEMPLATE64")
         self._note_other_zone(app, template)
         disks = apps.disks(app)
-        pool = self._session.pool(Resource("marketapp"))
+        pool = self._session.pool(Resource("marketapp"), NAME=[it.get("APP", "") for it in disks])
         parts = {disk.get("APP", ""): _find(pool, app, disk.get("APP", "")) for disk in disks}
         images = {
             app_name: self._create_image(part, f"{name}-disk-{at}")
@@ -119,9 +119,8 @@ class Export:
         """
         if self._files >= 0:
             return self._files
-        for datastore in self._session.pool(Resource("datastore")):
-            if number(datastore, "TYPE") == _FILE_DATASTORE:
-                return number(datastore, "ID")
+        for datastore in self._session.pool(Resource("datastore"), TYPE=[_FILE_DATASTORE]):
+            return number(datastore, "ID")
         raise CommandError("The app has a file, and there is no file datastore for it.")
 
     def _create_template(self, app: _Element, template: Template, name: str) -> None:

@@ -120,7 +120,7 @@ def _image(session: Session, template: _Element, disk: dict[str, str]) -> _Eleme
         return session.document("one.image.info", session.identify(Resource("image"), oid))
     key = next((key for key in ("UID", "UNAME") if disk.get(f"IMAGE_{key}")), "UID")
     wanted = disk["IMAGE"], disk.get(f"IMAGE_{key}") or template.findtext("UID")
-    for image in session.pool(Resource("image")):
+    for image in session.pool(Resource("image"), NAME=[disk["IMAGE"]]):
         if (image.findtext("NAME"), image.findtext(key)) == wanted:
             return image
     raise CommandError(f"Image {disk['IMAGE']} not found")

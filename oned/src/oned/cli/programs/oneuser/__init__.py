@@ -112,6 +112,7 @@ PROGRAM = Program(
                 Column("EXPIRATION", "", 20, _expires, left=True),
             ),
             beside="group",
+            beside_by=("ID", "GID | LOGIN_TOKEN/EGID"),
         ),
         Section("USER TEMPLATE", template="TEMPLATE"),
         *quotas.SECTIONS,

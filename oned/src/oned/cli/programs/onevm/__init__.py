@@ -7,7 +7,7 @@ Each topic has a module, which declares ``COMMANDS`` that map to one API method,
 
 from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.parameters import Option
-from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount
+from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount, by_text
 from oned.cli.declare.values import byte_size, duration, text
 from oned.cli.programs.onevm import (
     backups,
@@ -46,7 +46,15 @@ PROGRAM = Program(
         Column("STAT", "State", 4, vm_values.short_state),
         Column("CPU", "Host CPUs reserved for it", 4, text("TEMPLATE/CPU")),
         amount("MEM", "Memory", "TEMPLATE/MEMORY", "M"),
-        Column("HOST", "Host", 10, lambda vm: vm_values.host(vm) or "", left=True, expands=True),
+        Column(
+            "HOST",
+            "Host",
+            10,
+            lambda vm: vm_values.host(vm) or "",
+            left=True,
+            expands=True,
+            on_server=by_text("HOSTNAME"),
+        ),
         Column("TIME", "Time since it was created", 10, duration("STIME", "ETIME")),
         Column(
             "CLUSTER", "Cluster", 10, lambda vm: vm_values.cluster(vm) or "", left=True, extra=True

@@ -66,6 +66,7 @@ SECTIONS = (
         20,
         padding=0,
         beside="cluster",
+        beside_by=("ID", "HISTORY_RECORDS/HISTORY/CID"),
     ),
     Section(
         "OPEN ORDER {ID}",

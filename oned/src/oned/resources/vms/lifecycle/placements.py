@@ -86,7 +86,9 @@ class Placement(NamedTuple):
         )
 
 
-PLACEMENTS = Table("placements", Placement, key=2, has_counter=True, shared=False)
+PLACEMENTS = Table(
+    "placements", Placement, key=2, indexes=(("host_id",),), has_counter=True, shared=False
+)
 
 
 def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[Placement]) -> None:

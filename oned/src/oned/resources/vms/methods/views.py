@@ -18,7 +18,7 @@ from oned.model.calls.registry import (
     integer,
     string,
 )
-from oned.model.common import lists, sealing, secrecy, verbs
+from oned.model.common import filters, lists, sealing, secrecy, verbs
 from oned.model.common.lists import Listing, Parts, Stream
 from oned.model.pools import objects
 from oned.model.pools.paths import BodyFields, BodyPath
@@ -28,6 +28,7 @@ from oned.model.vm_states import ACTIVE, State
 from oned.resources.vms.definition import concealing
 from oned.resources.vms.definition.allocation import RESOURCE
 from oned.resources.vms.history import owners
+from oned.resources.vms.lifecycle.placements import Role
 from oned.resources.vms.methods import display
 from oned.resources.vms.methods.search import Query
 from oned.resources.vms.model import Vm
@@ -40,6 +41,20 @@ _RECORDS = BodyPath(Vm.KIND, "HISTORY_RECORDS")
 _UID = BodyPath(None, "UID")
 _STATE = BodyFields(Vm.KIND, "STATE")
 _POLLED = BodyFields(Vm.KIND, "LAST_POLL", "MONITORING")
+_AT_HOME = f"SELECT vm FROM placements WHERE role = '{Role.HOME}' AND host_id IN "  # noqa: S608
+
+
+def _on_hosts(hosts: str, *, is_text: bool) -> filters.Filter:
+    """Return the filter for the VMs on the hosts whose IDs the SQL ``hosts`` lists."""
+    ids = _AT_HOME + hosts
+    return filters.Filter(f"EXISTS ({ids} AND vm = vm_pool.oid)", ids, is_text)
+
+
+filters.declare(
+    Vm.KIND,
+    HID=_on_hosts(filters.VALUES, is_text=False),
+    HOSTNAME=_on_hosts(f"(SELECT oid FROM host_pool WHERE name IN {filters.VALUES})", is_text=True),  # noqa: S608
+)
 
 
 def register(registry: Registry) -> None:
@@ -129,9 +144,10 @@ def _pool(  # noqa: PLR0917
         page = page[max(start, 0) :][:-end]
         start = lists.FROM_START
         end = lists.TO_END
-    chosen = lists.choose(call, Vm.KIND, filter_flag=flag, start=start, end=end, where=where)
-    if state not in (_ANY, State.DONE.value[0]):
-        chosen = chosen.only_live()
+    is_live = state not in (_ANY, State.DONE.value[0])
+    chosen = lists.choose(
+        call, Vm.KIND, filter_flag=flag, start=start, end=end, where=where, is_live=is_live
+    )
     if query:
         parts = partial(_search, call, chosen, Query(query), page, extended=extended)
         return Stream(Vm.KIND.pool_root, parts)
@@ -148,16 +164,24 @@ def _search(
     chunk = list[str]()
     matches = 0
     size = 0
+    for piece in query.in_name:
+        named = Condition("instr(name, ?)", (piece,))
+        ids = named._replace(sql=Vm.KIND.ids_where(named.sql, is_live=chosen.is_live))
+        chosen = chosen.where(named) if chosen.is_narrow else chosen.among(ids)
+    is_admin = call.caller.is_admin
+    restored = _with_sample if query.reads_samples else display.full
     with closing(call.reader.scan(*chosen.objects())) as rows:
         for key, stored in rows:
-            # Searches what the caller would be shown, so that a match reveals no secret.
             oid = int(key or 0)
-            body = sealing.shown(call, Vm, str(stored))
-            if query.matches(full := _for_caller(call, oid, body)):
-                if matches in page:
-                    chunk.append(full if extended else _short(call, oid, body))
-                if (matches := matches + 1) == page.stop:
-                    break
+            body = str(stored)
+            # Others search only what they would be shown: no match, nor its time, reveals a secret.
+            if not is_admin or query.may_match(restored(call, oid, body)):
+                body = sealing.shown(call, Vm, body)
+                if query.matches(full := _for_caller(call, oid, body)):
+                    if matches in page:
+                        chunk.append(full if extended else _short(call, oid, body))
+                    if (matches := matches + 1) == page.stop:
+                        break
             if (size := size + len(body)) >= _SEARCHED_AT_ONCE:
                 yield "".join(chunk)
                 chunk = []
