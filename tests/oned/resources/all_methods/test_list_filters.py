@@ -94,8 +94,9 @@ CASES = [
 
 
 @pytest.mark.parametrize("few", [1, 2, 3, lists.FEW])
-@pytest.mark.parametrize(("caller", "call", "wanted"), CASES)
-def test_the_answer_is_the_same_through_any_index(zone, monkeypatch, few, caller, call, wanted):
+@pytest.mark.parametrize("case", CASES)
+def test_the_answer_is_the_same_through_any_index(zone, monkeypatch, few, case):
+    caller, call, wanted = case
     monkeypatch.setattr(lists, "FEW", few)
     assert zone.ids(caller, *call) == wanted
 
