@@ -8,12 +8,14 @@ import pytest
 
 from oned.controller.firewalls import Firewalls
 from oned.controller.tasks import Tasks
+from oned.model.pools import objects
 from oned.model.tables.row_changes import RowChange
+from oned.resources.networks import Network
 from oned.resources.secgroups.model import PORTS
 from proof.sim.clock import Clock
 from proof.sim.loop import Agenda, Loop
 from tests.oned.resources.support.decisions import ONEADMIN, new_call
-from tests.oned.resources.support.network_zone import NIC, Networks
+from tests.oned.resources.support.network_zone import NIC, Networks, parse
 
 
 class Leader:
@@ -82,3 +84,32 @@ def test_other_hosts_get_a_rule_set_only_if_their_peers_change(leader):
     assert start(1, 0) == {"one-1-0": 2, "one-2-0": 1}
     zone.admin("vm.chown", 1, -1, 0)
     assert leader.settle() == {"one-0-0": 1, "one-1-0": 2, "one-2-0": 2}
+
+
+def test_hosts_learn_of_a_gateway_but_not_of_other_changes_of_its_network(leader):
+    zone = leader.zone
+    oid = zone.network(
+        "NAME=n VN_MAD=bridge AR=[TYPE=IP4_6, IP=10.0.0.1, SIZE=9, ULA_PREFIX=fd00::]"
+    )
+    zone.admin(
+        "vm.deploy", zone.vm(f"NIC=[NETWORK_ID={oid}, IP=10.0.0.5]", ONEADMIN).oid, 0, False, -1, ""
+    )
+    leader.settle()
+
+    def sent_after(method, *arguments):
+        kind = Network.KIND
+        before = {"body": objects.read_body(zone, kind, oid)[1]}
+        zone.admin(method, *arguments)
+        change = RowChange(kind.table, oid, before, {"body": objects.read_body(zone, kind, oid)[1]})
+        leader.loop.call_soon(leader.firewalls.follow, change)
+        leader.settle()
+        return [it["ports"]["one-0-0"].get("gateway") for it in leader.sent]
+
+    expected = {
+        "mac": "02:00:0a:00:00:01",
+        "ips": ["10.0.0.1", "fd00::aff:fe00:1", "fe80::aff:fe00:1"],
+    }
+    gateway = parse(f"NAME=g TYPE=GATEWAY NIC=[NETWORK_ID={oid}, IP=10.0.0.1]")
+    assert sent_after("vrouter.allocate", gateway) == [expected]
+    assert sent_after("vn.update", oid, parse("DESCRIPTION=new"), 1) == []
+    assert sent_after("vrouter.delete", 0, False) == [None]

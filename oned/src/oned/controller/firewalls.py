@@ -25,7 +25,7 @@ from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts import outlines
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement, peers
-from oned.resources.secgroups.compiled import Compiled, Compiler, Key
+from oned.resources.secgroups.compiled import Compiled, Compiler, Key, gateway_mark, served_key
 from oned.resources.secgroups.enforcement import Wanted
 from oned.resources.secgroups.model import (
     GENERATIONS,
@@ -135,7 +135,15 @@ class Firewalls:
                 if self._stale_peers and "peers" not in self._tasks:
                     self._tasks.start("peers", self._follow_peers)
             return
-        key = change.table, int(change.key or 0)
+        oid = int(change.key or 0)
+        self._forget((change.table, oid))
+        if change.table == _NETWORKS:
+            had, has = (gateway_mark(str(row.get("body"))) for row in (before, after))
+            if had != has:
+                self._forget(served_key(oid))
+
+    def _forget(self, key: Key) -> None:
+        """Drop a compiled object from the cache, and outdate the rule sets that have it."""
         self._compiled.pop(key, None)
         for host_id, firewall in self._hosts.items():
             if firewall.compiler and key in firewall.compiler.used:

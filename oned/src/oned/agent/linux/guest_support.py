@@ -7,24 +7,21 @@ from collections import defaultdict
 from glob import glob
 
 from oned.agent.linux import programs, uefi
-from oned.agent.protocol import requirements
 
 _LOADERS = ("usr/share/*VMF/*_CODE*.fd", "usr/share/edk2/*/*_CODE*.fd")
 
 
 def attributes(root: str = "/") -> dict[str, str]:
-    """Return the host attributes for gateways, guest architectures, swtpm and UEFI firmware.
+    """Return the host attributes for guest architectures, swtpm and UEFI firmware.
 
     A missing or empty attribute means unknown.
     """
     emulated = {
         arch for arch in ("aarch64", "x86_64") if programs.is_installed(f"qemu-system-{arch}")
     }
-    runs_gateways = all(map(programs.is_installed, requirements.GATEWAY_PROGRAMS))
     families = firmware(root)
     pairs = (f"{name}:{family}" for name in families for family in families[name])
     return {
-        requirements.GATEWAYS: "YES" if runs_gateways else "NO",
         "GUEST_ARCHS": " ".join(sorted({os.uname().machine, *emulated})),
         "SWTPM": "YES" if programs.is_installed("swtpm") else "NO",
         "UEFI_FIRMWARE": " ".join(families) or "NONE",

@@ -22,8 +22,9 @@ from oned.agent.linux import (
     sysfs,
     volumes,
 )
+from oned.agent.linux.gateway_support import GatewaySupport
 from oned.agent.linux.meter import Meter
-from oned.agent.protocol import Report, Space
+from oned.agent.protocol import Report, Space, requirements
 from oned.agent.protocol.inventory import DEVICES_MAX
 from oned.agent.system import Storage
 
@@ -45,6 +46,7 @@ class Probes:
         self._emulators: object = None
         self._ticks = (0, 0)
         self._meter = meter
+        self._gateways = GatewaySupport()
 
     async def describe(self, hypervisor: str, *, is_first: bool) -> Report:
         """Return a new report on the host, without its space, domains and directories.
@@ -88,6 +90,8 @@ class Probes:
         except Unavailable as error:
             report["problems"].append(str(error))
         _check_programs(report)
+        if verdict := await self._gateways.verdict(is_fresh=is_first):
+            report["attributes"][requirements.GATEWAYS] = verdict
         await _identify(report)
         await _add_inventory(report)
         return report

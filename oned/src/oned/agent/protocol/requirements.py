@@ -54,7 +54,7 @@ PACKAGES = (
 
 GATEWAY_PROGRAMS = ("ip", "nft", "dnsmasq", "keepalived", "conntrack")
 GATEWAYS = "GATEWAYS"
-"""The host attribute that is YES if the host can run gateways, and else NO or missing."""
+"""The host attribute that is YES if the host can run gateways, or else "NO: " and the reason."""
 
 GROUPS = {"libvirt": ("kvm", "qemu"), "kvm": ("kvm",)}
 """The groups of the user, each with the VM_MADs that need it."""

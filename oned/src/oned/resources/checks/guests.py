@@ -6,7 +6,7 @@ given to its libvirt, which must accept them.
 
 from collections.abc import Iterator
 
-from oned.agent.protocol import versions
+from oned.agent.protocol import requirements, versions
 from oned.agent.protocol.checks import Trial
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
@@ -32,8 +32,10 @@ _SAMPLES = {
 def limits(call: Call, host: Host) -> list[str]:
     """Return a line, with the reason, for each feature or operation that the host lacks."""
     version = software.libvirt_version(host)
-    too_new = [it.refusal for it in versions.OPERATIONS if version and version < it.libvirt]
-    return too_new + [
+    lines = [it.refusal for it in versions.OPERATIONS if version and version < it.libvirt]
+    if reason := host.template.get(requirements.GATEWAYS).partition("NO: ")[2]:
+        lines.append(f"It gets no gateways: {reason}")
+    return lines + [
         f"It gets no VMs with {feature}: {lack}"
         for feature, vm in _samples(call, host)
         if (lack := software.refusals(vm, call)(host))

@@ -5,6 +5,7 @@ The *weight* of either estimates the firewall entries that it needs on a host.
 
 import hashlib
 import json
+import re
 from collections.abc import Callable, Iterable, MutableMapping
 from dataclasses import dataclass
 from functools import cached_property
@@ -12,18 +13,19 @@ from ipaddress import ip_address
 from itertools import starmap
 from typing import cast
 
-from oned.agent.protocol.rulesets import Rule
+from oned.agent.protocol.rulesets import PortGateway, Rule
 from oned.model.calls.call import Call
 from oned.model.calls.slices import QUERY, Steps
 from oned.model.common import checks
 from oned.model.pools import objects
 from oned.model.pools.objects import Kind
+from oned.resources.networks.attributes import GATEWAY_SETTINGS
 from oned.resources.networks.model import Network
-from oned.resources.networks.ranges import IP_KEYS, written
+from oned.resources.networks.ranges import IP_KEYS, matching, written
 from oned.resources.secgroups import peers, rules
 from oned.resources.secgroups.model import OWN_GROUP, SecurityGroup
 from oned.resources.secgroups.peers import Peers
-from oned.template import Template
+from oned.template import Template, Vector, types
 
 _CHAINS = 4
 """The weight of a group or network without any rules or addresses."""
@@ -65,9 +67,16 @@ class Addresses:
         return _address_prefixes(self.ranges)
 
 
+@dataclass(frozen=True, eq=False)
+class Served:
+    """A network's gateway, if it has one."""
+
+    gateway: PortGateway | None
+
+
 Key = tuple[str, int]
 """The table and ID of the object that was compiled."""
-Compiled = Group | Addresses | Peers
+Compiled = Group | Addresses | Peers | Served
 
 
 class Compiler:
@@ -98,6 +107,10 @@ class Compiler:
         """Return the addresses of network ``oid``, compiled and cached. A deleted one has none."""
         return self._compiled(Network.KIND, oid, _addresses)
 
+    def served(self, oid: int) -> Steps[Served]:
+        """Return the gateway of network ``oid``, cached under ``served_key``."""
+        return self._compiled(Network.KIND, oid, _served, served_key(oid))
+
     def peers(self, network_id: int) -> Steps[Peers]:
         """Return the MAC addresses of the VMs on a network and its reservations, cached."""
         key = peers.cache_key(network_id)
@@ -118,14 +131,14 @@ class Compiler:
         yield QUERY + len(text) // 32
         return _digest(text)
 
-    def _compiled[T: (Group, Addresses)](
-        self, kind: Kind, oid: int, build: Callable[[str], T]
+    def _compiled[T: (Group, Addresses, Served)](
+        self, kind: Kind, oid: int, build: Callable[[str], T], key: Key | None = None
     ) -> Steps[T]:
         """Return an object's compiled form from the cache, or else by calling ``build`` on its XML.
 
         A missing object's XML is "". The result is cached, and recorded in ``self.used``.
         """
-        key = kind.table, oid
+        key = key or (kind.table, oid)
         if compiled := self.used.get(key) or self._known.get(key):
             self.used[key] = compiled
         else:
@@ -162,6 +175,28 @@ def _addresses(body: str) -> Addresses:
     text = json.dumps(bounds)
     text = text if len(bounds) <= _LISTED_MAX else _digest(text)
     return Addresses(bounds, text, _CHAINS + max(len(bounds), len(body) // _TEXT))
+
+
+def served_key(oid: int) -> Key:
+    """Return the key of a network's gateway. It is not the network's, which each lease changes."""
+    return GATEWAY_SETTINGS, oid
+
+
+def gateway_mark(body: str) -> list[str]:
+    """Return a value that changes when the network with this XML body gains or loses a gateway."""
+    return re.findall(rf"<{GATEWAY_SETTINGS}>.{{0,512}}?</DNS>", body, re.DOTALL)
+
+
+def _served(body: str) -> Served:
+    """Compile a network's XML body to the addresses of its gateway, which is its guests' DNS."""
+    if f"<{GATEWAY_SETTINGS}>" in body:
+        network = Network.parse(body)
+        address = (network.template.vector(GATEWAY_SETTINGS) or Vector()).get("DNS", "")
+        if types.IP4.read(address, None) and (found := matching(network.ranges, {"IP": address})):
+            leased = found[0].range.address(found[0].offset)
+            ips = [leased[key] for key in IP_KEYS if key in leased]
+            return Served(PortGateway(mac=leased["MAC"], ips=ips))
+    return Served(None)
 
 
 def _address_prefixes(ranges: Iterable[list[str]]) -> int:

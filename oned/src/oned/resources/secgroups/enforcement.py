@@ -119,6 +119,10 @@ def build(
             ruleset["networks"][str(network_id)] = (yield from compiler.network(network_id)).ranges
     yield from _drop_detached(call, host_id, ports)
     for port in ports.values():
+        if "peers" in port:  # Its key names the network, or a reservation's parent.
+            served = yield from compiler.served(peers.network_of(port["peers"]))
+            if served.gateway:
+                port["gateway"] = served.gateway
         if key := (yield from shares.admitted_peers(compiler, port)):
             macs = (yield from compiler.peers(peers.network_of(key))).get(key)
             ruleset.setdefault("peers", {})[key] = macs
