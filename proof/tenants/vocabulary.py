@@ -121,6 +121,8 @@ VALUES: dict[str, Sequence[object]] = {
     "repairs": ("[]",),
     "deadline": ("", "2030-01-31T02:00:00Z"),
     **dict.fromkeys(("zone.setcertificate chain", "zone.setcertificate key"), ("",)),
+    "zone.setreceiver url": ("",),
+    "zone.setreceiver source": ("",),
     "despite": ("",),
     "old_key": ("",),
     "host.introduce names": ("{name}",),

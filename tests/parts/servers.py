@@ -90,6 +90,13 @@ SERVERS = (
         inputs=(*ZONE, "resources", "packaging"),
     ),
     Part(
+        "notifications",
+        "real servers report faults and their ends to a mail server and a webhook",
+        ("tests/oned/processes/test_notifications.py",),
+        needs=("network tools",),
+        inputs=(*ZONE, "resources", "cli"),
+    ),
+    Part(
         "recovery",
         "federated zones, standbys and copies of a zone, lost quorums, corrupt databases; "
         "real VMs while the leader is cut off or paused",

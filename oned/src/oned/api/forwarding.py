@@ -59,10 +59,12 @@ SLOW_METHODS = frozenset(
         "one.image.clone",
         "one.zone.activate",
         "one.zone.promote",
+        "one.zone.setreceiver",
+        "one.zone.testreceiver",
     }
 )
 SLOW_TIMEOUT_SECONDS = 90.0
-"""The timeout for ``SLOW_METHODS``, which wait for a host.
+"""The timeout for ``SLOW_METHODS``, which wait for a host or a receiver.
 
 The leader's own timeout must expire first, so that the client learns the reason.
 """

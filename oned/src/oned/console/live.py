@@ -59,6 +59,7 @@ VIEWS: dict[str, type[View]] = {
     "secgroup": objects.SecurityGroupView,
     "template-text": objects.VmTemplateView,
     "zone": zone.ZoneView,
+    "receivers": zone.ReceiversView,
     "overview": overview.OverviewView,
     "health": overview.HealthView,
     "activity": activity.ActivityView,

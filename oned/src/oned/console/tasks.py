@@ -133,6 +133,7 @@ _METHODS = {
     "zone.adoptkey": "Change the zone's key",
     "zone.bodies": "Read stored objects",
     "zone.delcertificate": "Remove the public certificate",
+    "zone.delreceiver": "Remove a receiver",
     "zone.reclaim": "Reclaim a VM",
     "zone.giveup": "Stop waiting for a host",
     "zone.handover": "Hand over to a standby",
@@ -143,6 +144,8 @@ _METHODS = {
     "zone.restartserver": "Restart server",
     "zone.setbody": "Edit a stored object",
     "zone.setcertificate": "Set the public certificate",
+    "zone.setreceiver": "Add a receiver",
+    "zone.testreceiver": "Test a receiver",
     "zone.transferleader": "Transfer leadership",
 }
 

@@ -55,6 +55,8 @@ class Problem:
         failover: it concerns a failover, so ``onezone check`` exits with 1 unless it is a notice.
         runbook: a page of docs/runbooks, if there is one.
         after_seconds: how long a probe must find it before it is listed.
+        notify_after_seconds: how long it must be listed before receivers are told, if ordinary
+            work causes it for a while.
     """
 
     name: str
@@ -65,6 +67,7 @@ class Problem:
     failover: bool = False
     runbook: str = ""
     after_seconds: float = 0.0
+    notify_after_seconds: float = 0.0
 
     def found(self, detail: str, *, severity: Severity | None = None, remedy: str = "") -> Finding:
         """Return a ``Finding`` of this problem, for a probe to report.
@@ -266,6 +269,7 @@ MOVE_PENDING = Problem(
     "Run the same 'oned move' on every server. To undo it, run it here with the former addresses.",
     failover=True,
     after_seconds=5.0,
+    notify_after_seconds=300,
 )
 
 TROUBLE = Problem(
@@ -434,12 +438,22 @@ PUBLIC_CERTIFICATE_UNUSABLE = Problem(
     after_seconds=30,
 )
 
+RECEIVER = Problem(
+    "receiver",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "A receiver of notifications has failed twice in a row",
+    "Repair it, or the servers' route to it, and run 'onezone notify test NAME'. To change its URL,"
+    " add it again.",
+)
+
 ZONE_DISABLED = Problem(
     "zone_disabled",
     Severity.DEGRADED,
     Subject.ZONE,
     "The zone is disabled",
     "When the maintenance is over, run 'onezone enable'.",
+    notify_after_seconds=3600,
 )
 
 CLOSED = Problem(
@@ -448,6 +462,7 @@ CLOSED = Problem(
     Subject.SERVER,
     "The server refuses calls until the data of an earlier release is converted",
     "Do what its text says, if it names an obstacle. Otherwise wait: the leader converts the data.",
+    notify_after_seconds=300,
 )
 
 LEVEL_HELD = Problem(
@@ -552,6 +567,7 @@ VM_BLOCKED = Problem(
     "Repair the cause in 'onevm show', or set the VM's HA_POLICY to NONE: see"
     f" {cite('survive-host-failures')}.",
     after_seconds=5.0,
+    notify_after_seconds=3600,  # as while another host is in maintenance
 )
 
 VM_RECORDS = Problem(

@@ -43,6 +43,8 @@ _KUBERNETES = {
     f" 'kubectl onezone ssh-key {_ZONE}'.",
     "peer_names": "Repair the cluster's DNS. Meanwhile, the last known addresses are used.",
     "peers": _POLICIES,
+    "receiver": "Repair it, or its URL in the Secret of spec.notifications. With NetworkPolicies,"
+    " spec.notifications.ports must have its port.",
     "recovery_key": f"See 'kubectl onezone status {_ZONE}': the operator provides the key.",
     "server_endpoint": "A pod's name is its address, so this volume may belong to another pod or"
     f" zone. Run 'kubectl onezone status {_ZONE}'.",

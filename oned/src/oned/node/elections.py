@@ -20,6 +20,10 @@ class Elections:
             self._seen.append((term, leader, now, is_own or bool(self._seen)))
             self.has_followed |= not is_own
 
+    def former_leader(self) -> ServerId:
+        """Return the leader before the last one, or ``NO_SERVER`` if this server has seen none."""
+        return self._seen[-2][1] if len(self._seen) > 1 else NO_SERVER
+
     def age(self, now: float) -> float:
         """Return for how many seconds this server has known of the last leader; 0 without one."""
         return now - self._seen[-1][2] if self._seen else 0.0

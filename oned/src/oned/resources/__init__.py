@@ -11,6 +11,7 @@ step, so that the server can pause it, and returns a ``T``.
 Each of these modules and packages imports only those above it:
 
 settings    attribute types that several resources share
+notifications  what the zone tells its administrators, and through which receivers
 documents   free-form templates, for OneFlow and other clients
 vmgroups    roles, and the affinity rules between them
 clusters    groups of hosts, datastores and networks

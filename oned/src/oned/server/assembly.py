@@ -58,6 +58,7 @@ from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.server.connection_resets import ConnectionResets
 from oned.server.moves.mover import Mover
+from oned.server.notifier.notifier import Notifier
 from oned.server.probes import catalogue as probes
 from oned.server.probes import survival
 from oned.server.probes.conditions import Conditions
@@ -98,6 +99,7 @@ class Parts:
     audit: auditor.Auditor
     reverts: RevertCheck
     resets: ConnectionResets
+    notifier: Notifier
 
     async def start(self) -> None:
         """Open the admin and API ports, and start the node and the background services."""
@@ -118,6 +120,7 @@ class Parts:
         A leader first transfers leadership, so that clients find the new leader while this server
         still answers.
         """
+        self.notifier.announce_stop()
         await self.node.hand_over()
         await self.hooks.close()
         await self.reverts.close()
@@ -130,6 +133,7 @@ class Parts:
         await self.samples.close()
         await self.follower.close()
         await self.archiver.close()
+        await self.notifier.close()
         await self.node.stop()
         await self.cloud.close()
         await self.admin.stop()
@@ -252,6 +256,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
             **reverts.report(),
             "certificates": {each.which: each.report() for each in certificates if each.is_loaded},
             "public_certificate": public_certificate.report(),
+            "receivers": notifier.report(),
             "floating_addresses": floating.report(),
             "archive": archiver.report(),
             "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
@@ -307,6 +312,9 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
     own_probes = probes.build(node, api, hooks, config, environment)
     node.fitness.add(*_build_address_probes(api, node, peers, config, environment), *own_probes)
     admin.disk_wait = next(probe.waited for probe in own_probes if isinstance(probe, DiskProbe))
+    index = ProblemIndex(api.changes, feed)
+    notifier = Notifier(node, api.changes, index, environment.var)
+    node.fitness.add(notifier)
     return Parts(
         store,
         node,
@@ -318,12 +326,13 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
         _build_samples(api, node, environment),
         Publisher(api.changes, feed, accepted),
         archiver,
-        _build_problem_displays(node, api, feed, report, metrics.registry),
+        _build_problem_displays(node, api, feed, index, status=report, registry=metrics.registry),
         federation,
         follower,
         auditor.Auditor(api.internals.dispatcher),
         reverts,
         resets,
+        notifier,
     )
 
 
@@ -358,6 +367,8 @@ def _build_problem_displays(
     node: Node,
     api: ApiServer,
     feed: Feed,
+    index: ProblemIndex,
+    *,
     status: Callable[[], dict[str, object]],
     registry: CollectorRegistry,
 ) -> Console:
@@ -380,7 +391,6 @@ def _build_problem_displays(
         return is_readable() and not shared.is_closed
 
     shared = api.changes.services
-    index = ProblemIndex(api.changes, feed)
     node.fitness.add(
         Conditions(shared, report, is_readable, node.conflicts), Objects(index, has_objects)
     )

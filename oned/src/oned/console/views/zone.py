@@ -16,6 +16,7 @@ from oned.fitness import problem_list
 from oned.fitness.overview import Overview
 from oned.fitness.problems import Concern
 from oned.model.calls.failures import Failure
+from oned.model.tables import attributes
 from oned.resources.federation import overview
 from oned.resources.zone.maintenance import SILENCE_SECONDS_MAX
 
@@ -60,6 +61,33 @@ class ZoneView(ServerView):
             if endpoint.startswith(("http://", "https://")):
                 console = urljoin(endpoint, "/console/")
         return member._asdict() | {"name": name, "console": console}
+
+
+class ReceiversView(View):
+    """The receivers of notifications. The list is None for a user who may not manage them."""
+
+    def stamp(self) -> Hashable:
+        """Return a value that changes with the receivers and their state."""
+        return self.viewer.versions(attributes.TABLE)
+
+    async def read(self) -> Json:
+        try:
+            pool = self.viewer.document("one.zone.receivers", self.viewer.services.zone_id)
+        except Failure:  # also below the level that has them
+            return {"receivers": None}
+        return {
+            "receivers": [
+                {
+                    "name": each.findtext("NAME"),
+                    "type": "heartbeat"
+                    if each.findtext("HEARTBEAT") == "1"
+                    else each.findtext("SCHEME"),
+                    "last_sent": int(each.findtext("LAST_SENT", "0")),
+                    "error": each.findtext("ERROR"),
+                }
+                for each in pool
+            ]
+        }
 
 
 def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:

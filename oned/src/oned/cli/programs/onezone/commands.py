@@ -26,6 +26,7 @@ from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.keys import adopt_key
 from oned.cli.programs.onezone.leading import is_leader
 from oned.cli.programs.onezone.manual import manual
+from oned.cli.programs.onezone.notify import notify
 from oned.cli.programs.onezone.reclaim import reclaim
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.programs.onezone.standby import handover, promote
@@ -409,6 +410,7 @@ def migrations(session: Session, zoneid: str) -> None:
 onezone.add_command(activate)
 onezone.add_command(adopt_key)
 onezone.add_command(certificate)
+onezone.add_command(notify)
 onezone.add_command(check)
 onezone.add_command(connect)
 onezone.add_command(federation)

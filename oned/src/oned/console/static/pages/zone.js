@@ -9,9 +9,9 @@ const ROLE_TONES = { leader: "accent", solo: "accent", follower: "good", candida
 const FITNESS = { fit: ["good", "Fit to lead"], impaired: ["warn", "Impaired"], unknown: ["plain", "Fitness unknown"] };
 
 export const zone = {
-  views: () => ({ main: { view: "zone" }, objects: { view: "overview" } }),
+  views: () => ({ main: { view: "zone" }, objects: { view: "overview" }, told: { view: "receivers" } }),
 
-  render(page, { main, objects }) {
+  render(page, { main, objects, told }) {
     if (!main) return heading("Zone");
     const { problems, level, notices = [] } = main;
     const named = (list) => list.map((entry) => withNames(entry, objects?.attention ?? []));
@@ -24,6 +24,7 @@ export const zone = {
           h("small", level.held ? "held" : level.zone === level.known ? "the latest" : `this release supports ${level.known}`))),
       card("Servers", picture(page, main.servers)),
       main.zones && card("Federation", zones(page, main.zones, main.id)),
+      told?.receivers && card("Notifications", receivers(page, told.receivers)),
       h("div.columns", card("Elections", elections(page, main.elections)), card("Certificates", certificates(page, main.servers))),
     ];
   },
@@ -92,6 +93,25 @@ function zones(page, members, own) {
     "Last contact": by("contact", (it) => (it.contact === null ? "–" : `${duration(it.contact)} ago`)),
     Console: (it) => (it.id === own ? muted("This zone") : it.console && h("a", { href: it.console }, `Switch to ${it.name}`)),
   }, members);
+}
+
+/** Longer than the leader waits for a receiver. */
+const TEST_MS = 40000;
+
+function receivers(page, rows) {
+  const button = (label, verb, { name }) =>
+    formButton(label, { form: `zone-receiver-${verb}`, values: { NAME: name }, answerMs: TEST_MS }, { subject: name, style: "small", label: `${label} ${name}` });
+  const columns = {
+    Name: by("name"),
+    Type: by("type"),
+    "Last message": by("last_sent", (it) => (it.last_sent ? moment(it.last_sent) : "–")),
+    State: by("error", (it) => (it.error ? [badge("bad", "Failing"), " ", it.error] : badge("good", "Working"))),
+    Actions: (it) => h("div.buttons", button("Test", "test", it), button("Remove", "remove", it)),
+  };
+  return [
+    rows.length ? wholeTable(page, "receivers", columns, rows, (it) => it.name) : h("p.muted", "Nobody is told of problems. Add a mail address, a chat or a webhook."),
+    h("div.buttons", formButton("Add receiver", { form: "zone-receiver-add", answerMs: TEST_MS }, { style: "small" })),
+  ];
 }
 
 function elections(page, seen) {

@@ -20,12 +20,14 @@ from oned.model.common import sealing
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources.hosts import fences
-from oned.resources.hosts.fences import POWER_OFF, Fence, Job
+from oned.resources.hosts.fences import BLOCK, POWER_OFF, Fence, Job
 from oned.resources.hosts.model import Host
+from oned.resources.notifications import incidents
 from oned.resources.settings import ha_settings
 
 WITHDRAW = "withdraw"
 _HELD = "Held back, because "
+_FENCED = {POWER_OFF: "powered off", BLOCK: "cut off from its storage"}
 
 ORDER_SECONDS = 60
 VALID_SECONDS = 120
@@ -134,6 +136,9 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
         job.executor = None
         job.is_done = True
         job.error = ""
+        if done := _FENCED.get(job.action):
+            text = f"Host {fence.host_id} ({fence.hostname}) did not answer, and was {done}"
+            incidents.record(draft, incidents.FENCED, fence.host_id, text)
     else:
         job.retry_at = draft.call.now + min(job.failures**2, RETRY_SECONDS_MAX)
         job.executor = None

@@ -10,6 +10,7 @@ from oned.model.comparison import Standing
 from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
 from oned.resources.hosts.records import BOOTS, Boot
+from oned.resources.notifications import incidents
 from oned.resources.vms import lifecycle
 from oned.resources.vms.attributes.availability import AUTOSTART
 from oned.resources.vms.ha import policy
@@ -66,7 +67,10 @@ def start(call: Call, oid: int, host_id: int) -> None:
             # The journal may report a boot as done that happened before the host's own.
             is_booting = run.state.name.startswith("BOOT") and run.awaited is not None
             engine.restart_afterwards(run, is_booting=is_booting)
-        elif run.state in UP or (mode, run.state) == ("ALWAYS", State.POWEROFF):
+        elif run.state in UP:
+            engine.impose(run, lifecycle.create("restart"))
+            incidents.record(draft, incidents.RESTARTED, oid, f"VM {oid} restarts, since {cause}")
+        elif (mode, run.state) == ("ALWAYS", State.POWEROFF):
             engine.impose(run, lifecycle.create("restart"))
         elif (mode, run.state) == ("ALWAYS", State.SUSPENDED):
             engine.impose(run, lifecycle.create("restore"))

@@ -11,6 +11,7 @@ from oned.model.pools import xml
 from oned.model.takeover import is_reported
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.notifications import incidents
 from oned.resources.vms import affinity, lifecycle
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.ha import policy
@@ -77,6 +78,8 @@ def settle(call: Call, oid: int) -> None:
     elif policy.needs_host(run) and policy.obstacle(run) and policy.may_recreate(run):
         with draft:
             lifecycle.start(draft, draft.update(vm), lifecycle.create("rebuild"), cause=cause)
+            text = f"VM {oid} is created again from its images, since {cause}"
+            incidents.record(draft, incidents.RESTARTED, oid, text)
 
 
 def is_due(call: Call, oid: int) -> bool:
@@ -106,7 +109,11 @@ def carry_out(call: Call, oid: int, host_id: int) -> None:
     if is_due(call, oid) and host.state == MONITORED:
         affinity.check(call, call.load(Vm, oid), host_id, moves=True)
         with Draft(call) as draft:
-            move(draft, draft.edit(Vm, oid), host, enforce=True, by="HA_POLICY")
+            vm = draft.edit(Vm, oid)
+            former = vm.current_history.hostname
+            text = f"VM {oid} restarts on {host.name}, since {former} is fenced"
+            move(draft, vm, host, enforce=True, by="HA_POLICY")
+            incidents.record(draft, incidents.RESTARTED, oid, text)
 
 
 def move(draft: Draft, vm: Vm, host: Host, *, enforce: bool, by: str) -> None:
