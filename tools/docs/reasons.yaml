@@ -399,6 +399,12 @@ reasons:
   ProtocolsSwitching:
     means: A zone of 0.7 moves to HTTPS. Its level is held until the servers take both protocols, and the operator's clients have moved.
     do: 'Nothing, unless the message says so: [Upgrade](../how-to/upgrade.md).'
+  ReceiversPending:
+    means: The zone stores the receivers of `spec.notifications` only from level 9 on, and gets them only over HTTPS.
+    do: Finish the upgrade, and release the level if it is held.
+  ReceiversUnusable:
+    means: The Secret of `notifications.secretRef` is missing or invalid. The zone keeps the receivers that it has.
+    do: 'Correct the Secret: [notifications](../how-to/notifications.md#on-kubernetes).'
   PublicCertificatePending:
     means: The zone stores a public certificate only from level 9 on, and gets its key only over HTTPS.
     do: Finish the upgrade, and release the level if it is held.
@@ -572,6 +578,7 @@ events:
   RecoveryKeyCreated: The operator has created the zone's recovery key.
   RecoveryKeyInCluster: The recovery key waits for `kubectl onezone take-key`.
   RecoveryKeyTaken: The recovery key has left the cluster.
+  ReceiverChanged: The zone has got a receiver of notifications, or one was removed.
   PublicCertificateChanged: The zone has got a public certificate, or it was removed.
   SealingKeyMissing: The Secret with the sealing key is gone.
   LevelHoldChanged: The zone's level is held, or released.

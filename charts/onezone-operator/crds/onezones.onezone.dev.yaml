@@ -849,6 +849,33 @@ spec:
                       maximum: 65535
                       minimum: 1
                       type: integer
+              notifications:
+                description: Report the zone's problems by mail, chat or webhook.
+                type: object
+                properties:
+                  secretRef:
+                    description: Secret with a receiver's URL in each key. The key heartbeat has a URL
+                      that the zone requests once a minute. A change restarts nothing. allowed.secrets
+                      must list it.
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                  ports:
+                    description: TCP ports of receivers that spec.networkPolicy lets the servers reach
+                      at any address, in addition to 443.
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
               outbound:
                 description: How the servers reach marketplaces.
                 type: object

@@ -46,6 +46,9 @@ OneZone:
   - keys: [spec, cloudMetrics, tokenSecretRef, name]
     list: secrets
     form: text
+  - keys: [spec, notifications, secretRef, name]
+    list: secrets
+    form: text
   - keys: [spec, outbound, proxy]
     list: proxies
     form: text

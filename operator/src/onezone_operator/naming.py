@@ -212,6 +212,7 @@ TLS_KEYS: Final = (TLS_CERTIFICATE_KEY, TLS_PRIVATE_KEY, AUTHORITY_KEY)
 """The keys that a server reads from the Secret of the API's certificate."""
 
 LDAP_DIRECTORY: Final = "/etc/one/ldap"
+HEARTBEAT_KEY: Final = "heartbeat"
 METRICS_TOKEN_KEY: Final = "token"  # noqa: S105
 OIDC_SECRET_KEY: Final = "clientSecret"  # noqa: S105
 TLS_DIRECTORY: Final = "/etc/one/tls"

@@ -197,6 +197,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.oneFlow.image",
         "spec.serverAdminSecretRef",
         "spec.federation.tokenSecretRef",
+        "spec.notifications.secretRef",
         "spec.outbound.caSecretRef",
         "spec.bootstrap.import.oneKeySecretRef",
         "spec.bootstrap.import.onedConfSecretRef",

@@ -12,6 +12,7 @@ from oned.fitness import choice
 from oned.fitness.impairments import Finding, cause
 from oned.model.calls.failures import Failure
 from oned.model.pools.encryption import AttributeCipher
+from oned.resources.notifications import receivers
 from oned.resources.zone.certificate import reading
 from onezone_operator import naming
 from onezone_operator.errors import ZoneFailure, ZoneRefused, ZoneUnreachable
@@ -88,6 +89,8 @@ class Servers(Cluster):
     data_migrations: tuple[str, ...] = ()
     is_level_held: bool = False
     public_certificate: PublicCertificate | None = None
+    receivers: dict[str, tuple[str, str]] = field(default_factory=dict)
+    """The URL and the source of each, by its name."""
     protection: str = "protected"
     zone_id: int = 0
     """100 once the zone has joined a federation."""
@@ -447,6 +450,21 @@ class Servers(Cluster):
         self.kept = {}
         self._end()
 
+    async def set_receiver(
+        self, address: ApiAddress, session: str, *, name: str, url: str | None, source: str = ""
+    ) -> None:
+        self._begin("set a receiver", writes=True)
+        self._check_call(address, session)
+        if self.is_standby or self.level <= FLOOR or address.authority is None:
+            raise ViolationError("a zone got a receiver before it can, or over HTTP")
+        if url is None:
+            del self.receivers[name]
+        elif receivers.NAME.fullmatch(name) and receivers.URL.fullmatch(url) and source:
+            self.receivers[name] = url, source
+        else:
+            raise ViolationError("a zone got an invalid receiver")
+        self._end()
+
     async def set_public_certificate(
         self, address: ApiAddress, session: str, *, pair: tuple[str, str] | None
     ) -> None:
@@ -634,6 +652,7 @@ class Servers(Cluster):
             closed="the zone is converted" if knows and self._is_closed(name) else "",
             credentials=self.protection,
             public_certificate=self.public_certificate,
+            receivers=tuple((key, it[1]) for key, it in sorted(self.receivers.items())),
             history=f"rebuild-{len(self.rebuilds)}",
             fitness=reported(self.overview(name)),
             zone_id=self.zone_id,

@@ -36,6 +36,7 @@ from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.keys import KeyCopy
 from onezone_operator.kube.observe import Credentials
 from onezone_operator.kube.patches import patch_object
+from onezone_operator.kube.receivers import source_of
 from onezone_operator.kube.revisions import mark_current_pods, prepare_new_startup
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import ObservedZone, ServerReport
@@ -45,6 +46,7 @@ from onezone_operator.reconcile.copies import MarkCopy
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.objects.retention import SetFinalizer
 from onezone_operator.reconcile.public_certificate import SetPublicCertificate
+from onezone_operator.reconcile.receivers import SetReceiver
 from onezone_operator.reconcile.sealing_steps import BundleStep
 from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
@@ -361,6 +363,18 @@ class Executor:
             pair = public_pair(secret_data(secret))
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.set_public_certificate(address, session, pair=pair)
+
+    @_do.register
+    async def _set_receiver(self, step: SetReceiver) -> None:
+        """Give the leader the URL in the step's Secret, or have it remove the receiver."""
+        url, source = None, ""
+        if step.secret is not None:
+            secret = await read_secret(self.kube, self.zone, step.secret)
+            if secret is None or (value := secret_data(secret).get(step.name)) is None:
+                raise FactsChanged(f"Secret {step.secret} no longer has the key {step.name}")
+            url, source = value.decode(errors="replace").strip(), source_of(secret)
+        address, session, _ = await self._confirm_leader(step.leader)
+        await self.zone_api.set_receiver(address, session, name=step.name, url=url, source=source)
 
     @_do.register
     async def _hold_level(self, step: HoldLevel) -> None:

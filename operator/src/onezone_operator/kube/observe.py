@@ -37,6 +37,7 @@ from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.keys import KeyCopy, copy_keys, observe_keys
 from onezone_operator.kube.nodes import is_abandoned, observe_nodes, observe_volume_affinity
 from onezone_operator.kube.patches import observe_label_patches, observe_spare_slice
+from onezone_operator.kube.receivers import observe_receivers
 from onezone_operator.kube.references import find_missing_reference
 from onezone_operator.kube.revisions import carry_revisions
 from onezone_operator.kube.sealing import observe_sealing
@@ -174,6 +175,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         lacks_cert_manager=lacks_crd,
         config=await observe_config(kube, zone),
         public_certificate=await _public_certificate(kube, zone),
+        receivers=await observe_receivers(kube, zone),
         token=await observe_token(kube, zone),
         label_patches=await observe_label_patches(kube, zone, volumes),
         unprotected=_unprotected(zone, with_key, volumes),

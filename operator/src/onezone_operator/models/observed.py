@@ -92,6 +92,20 @@ class PublicCertificate:
 
 
 @dataclass(frozen=True, slots=True)
+class DeclaredReceivers:
+    """The receivers of notifications in the Secret of ``spec.notifications``.
+
+    Attributes:
+        source: names the Secret's version.
+        problem: why the Secret is unusable.
+    """
+
+    names: frozenset[str] = frozenset()
+    source: str = ""
+    problem: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class ReportedArchive:
     """Where the zone's current history starts in its archive; unknown until the first base."""
 
@@ -248,6 +262,8 @@ class ServerReport:
     keeps_receipts: bool = field(default=False, kw_only=True)
     """Whether a write with an idempotency key takes effect only once, however often it is sent."""
     public_certificate: PublicCertificate | None = field(default=None, kw_only=True)
+    receivers: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)
+    """The name and source of each receiver of notifications."""
     closed: str = field(default="", kw_only=True)
     """Why the zone serves no calls while its stored data is converted; empty if it is open."""
 
@@ -511,6 +527,7 @@ class ObservedZone:
     )
     public_certificate: PublicCertificate | None = field(default=None, kw_only=True)
     ingress_trust: IngressTrust = field(default_factory=IngressTrust, kw_only=True)
+    receivers: DeclaredReceivers = field(default=DeclaredReceivers(), kw_only=True)
     lacks_volume_right: bool = field(default=False, kw_only=True)
     data_migrations: tuple[str, ...] | None = field(default=(), kw_only=True)
 

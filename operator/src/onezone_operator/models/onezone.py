@@ -38,6 +38,7 @@ from onezone_operator.models.jobs import Jobs
 from onezone_operator.models.ldap import Ldap
 from onezone_operator.models.metadata import Metadata as Metadata  # noqa: PLC0414 (re-exported)
 from onezone_operator.models.networkpolicy import Cidr, NetworkPolicy
+from onezone_operator.models.notifications import Notifications
 from onezone_operator.models.oidc import Oidc
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
@@ -149,6 +150,9 @@ class OneZoneSpec(Model):
     federation: Federation | None = None
     """Be a master or a slave in a federation. Removing it closes the port, but the zone stays a
     member until it leaves."""
+
+    notifications: Notifications | None = None
+    """Report the zone's problems by mail, chat or webhook."""
 
     outbound: Outbound = Field(default_factory=Outbound)
     """How the servers reach marketplaces."""

@@ -175,6 +175,7 @@ ZONE_RULES = (
     Rule("spec.oidc.issuer", "oidc_issuers"),
     _secret("spec.oidc.secretRef"),
     _secret("spec.cloudMetrics.tokenSecretRef"),
+    _secret("spec.notifications.secretRef"),
     Rule("spec.outbound.proxy", "proxies"),
     _secret("spec.outbound.caSecretRef"),
     _secret("spec.tls.secretRef"),

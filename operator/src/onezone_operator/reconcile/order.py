@@ -15,6 +15,7 @@ from onezone_operator.reconcile import (
     losses,
     protocols,
     public_certificate,
+    receivers,
     recovery_key,
     refusals,
     results,
@@ -152,6 +153,7 @@ _REST = (
     _never_blocking(
         public_certificate.plan_public_certificate, "Set or remove the public certificate", _QUORUM
     ),
+    _never_blocking(receivers.plan_receivers, "Set or remove a receiver of notifications", _QUORUM),
     _never_blocking(refusals.plan_first_refusal, "Report a step that was skipped", _IDLE),
     _never_blocking(
         protocols.plan_switch_wait, "Report what the move to HTTPS awaits", (Need.AWAKE, *_IDLE)

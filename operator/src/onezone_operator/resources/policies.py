@@ -78,6 +78,7 @@ def build_policies(
             *_from_hooks(zone),
             *_to_marketplaces(zone),
             *_to_provider(zone),
+            *_to_receivers(zone),
             *([_rule((mysql.port,))] if (mysql := zone.spec.database.mysql) else []),
             *([_rule(tuple(zone.spec.ldap.ports))] if zone.spec.ldap else []),
             # Only the zone's database knows the other zones' addresses.
@@ -200,6 +201,12 @@ def _to_provider(zone: OneZone) -> list[dict[str, Any]]:
     """Return the egress rule for the OpenID Connect provider's ports, or [] without one."""
     oidc = zone.spec.oidc
     return [_rule(tuple(sorted({_url_port(oidc.issuer), *oidc.ports})))] if oidc else []
+
+
+def _to_receivers(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the egress rule for the ports in ``spec.notifications``, or []."""
+    ports = tuple(zone.spec.notifications.ports) if zone.spec.notifications else ()
+    return [_rule(ports)] if ports else []
 
 
 def _from_hooks(zone: OneZone) -> list[dict[str, Any]]:

@@ -174,6 +174,16 @@ class ZoneClient:
         method = "one.zone.setcertificate" if pair else "one.zone.delcertificate"
         await self._call(address, method, session, address.zone_id, *(pair or ()))
 
+    async def set_receiver(
+        self, address: ApiAddress, session: str, *, name: str, url: str | None, source: str = ""
+    ) -> None:
+        """Store a receiver of notifications, or remove it if ``url`` is None."""
+        if url is None:
+            await self._call(address, "one.zone.delreceiver", session, address.zone_id, name)
+        else:
+            receiver = name, url, name == naming.HEARTBEAT_KEY, source
+            await self._call(address, "one.zone.setreceiver", session, address.zone_id, *receiver)
+
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         """Stop the zone level (the version of stored formats) from rising, or allow it again."""
         await self._call(address, "one.zone.holdlevel", session, address.zone_id, held)

@@ -161,6 +161,12 @@ def parse_report(data: Any) -> ServerReport:
             credentials=_text(data.get("credentials") or ""),
             public_certificate=_parse_public(data.get("public_certificate")),
             keeps_receipts=_typed(data.get("keeps_receipts", False), bool),
+            receivers=tuple(
+                sorted(
+                    (_text(name), _text(source))
+                    for name, source in data.get("receivers", {}).items()
+                )
+            ),
             closed=_text(data.get("closed") or ""),
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:

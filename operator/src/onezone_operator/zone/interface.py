@@ -105,6 +105,12 @@ class ZoneApi(Protocol):
         """Store a chain and its key as the public certificate, or remove it. Idempotent."""
         ...
 
+    async def set_receiver(
+        self, address: ApiAddress, session: str, *, name: str, url: str | None, source: str = ""
+    ) -> None:
+        """Store a receiver of notifications, or remove it if ``url`` is None."""
+        ...
+
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
         """Stop the zone level (the version of stored formats) from rising, or allow it again."""
         ...
