@@ -10,7 +10,7 @@ from onezone_operator.models.observed import DeclaredReceivers, Manifest
 from onezone_operator.models.onezone import OneZone
 
 _NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}")
-_URL = re.compile(rb"(?!.*\]\]>)[A-Za-z0-9]{2,20}://[!-~]{1,1970}")
+_URL = re.compile(rb"[A-Za-z0-9]{2,20}://[!-;=?-~]{1,1970}")
 
 
 async def observe_receivers(kube: KubeApi, zone: OneZone) -> DeclaredReceivers:
@@ -35,7 +35,7 @@ def _find_problem(values: Mapping[str, bytes]) -> str:
         if not _NAME.fullmatch(name):
             return f"the key {name} must have up to 40 characters, in lower case"
         if not _URL.fullmatch(url):
-            return f"the key {name} must have one URL, without spaces"
+            return f"the key {name} must have one URL, without spaces or angle brackets"
         if name == naming.HEARTBEAT_KEY and not url.lower().startswith((b"http://", b"https://")):
             return f"the key {name} must have an HTTP or HTTPS URL"
     return ""

@@ -193,8 +193,8 @@ def _read_scheme(url: str, *, is_heartbeat: bool) -> str:
     if not (match := receivers.URL.fullmatch(url)):
         raise action_error(
             "Give one URL, such as https://example.org/hook or"
-            " mailtos://user:password@example.org?to=ops@example.org. Percent-encode spaces and"
-            " characters outside ASCII",
+            " mailtos://user:password@example.org?to=ops@example.org. Percent-encode spaces, angle"
+            " brackets and characters outside ASCII",
             attribute="url",
         )
     scheme = match["scheme"].lower()

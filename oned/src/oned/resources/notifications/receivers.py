@@ -10,7 +10,8 @@ MOST = 16
 URL_LENGTH = 2000
 
 NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}")
-URL = re.compile(r"(?!.*\]\]>)(?P<scheme>[A-Za-z0-9]{2,20})://[!-~]+")
+URL = re.compile(r"(?P<scheme>[A-Za-z0-9]{2,20})://[!-;=?-~]+")
+"""Printable ASCII, without spaces and angle brackets."""
 HEARTBEAT_SCHEMES = ("http", "https")
 
 

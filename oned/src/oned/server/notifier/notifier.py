@@ -303,8 +303,7 @@ class Notifier(Probe[Shared]):
                     await self._changes.decide(recording.record_failover, term, text)
                 self._noted_term = term
             if errors or self._deliveries.all or stored.has_incidents:
-                verdicts = cast("dict[str, str]", errors)
-                await self._changes.decide(recording.update_ledgers, self._deliveries.all, verdicts)
+                await self._changes.decide(recording.update_ledgers, self._deliveries.all, errors)
 
     def _describe_failover(self, zone: Overview) -> str:
         """Return the incident's text if this server leads because another failed, and else ""."""
