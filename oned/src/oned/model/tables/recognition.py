@@ -6,7 +6,7 @@ removed server keeps its own, and one may be issued to a server that is never ad
 
 What sets members apart is the zone's data. So the tables hold a random key, and each removal of a
 server adds a new one. In the handshake a server proves which keys it knows. An unknown server
-counts as a member if it knows the newest key that the *receiver* has:
+counts as a member if it knows the newest key that the receiver has:
 
 - a server that never held the zone's data knows none;
 - a removed server lacks the key of its removal, so every server that has applied that refuses it;
