@@ -112,4 +112,4 @@ def test_hosts_learn_of_a_gateway_but_not_of_other_changes_of_its_network(leader
     gateway = parse(f"NAME=g TYPE=GATEWAY NIC=[NETWORK_ID={oid}, IP=10.0.0.1]")
     assert sent_after("vrouter.allocate", gateway) == [expected]
     assert sent_after("vn.update", oid, parse("DESCRIPTION=new"), 1) == []
-    assert sent_after("vrouter.delete", 0, False) == [None]
+    assert sent_after("vrouter.delete", 0) == [None]
