@@ -13,6 +13,7 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_add
 
 from aiohttp import web
 
+from oned.model.pools.encryption import AttributeCipher
 from oned.transactions.vault import Vault
 
 CLIENT_HEADER = "X-One-Client"
@@ -70,7 +71,13 @@ class Clients:
         Returns "" if ``address`` is empty or this server has no ``one_key``.
         """
         cipher = self._vault.cipher() if address else None
-        return f"{address} {cipher.sign(f'client address {address}')}" if cipher else ""
+        return _signed(cipher, address) if cipher else ""
+
+
+@lru_cache(maxsize=64)
+def _signed(cipher: AttributeCipher, address: str) -> str:
+    """Return an address with its signature. Both servers need it for each forwarded call."""
+    return f"{address} {cipher.sign(f'client address {address}')}"
 
 
 @lru_cache(maxsize=1024)

@@ -230,7 +230,7 @@ class Once:
 
 
 def _hash(text: str) -> bytes:
-    return hashlib.sha256(text.encode(errors="surrogatepass")).digest()
+    return hashlib.blake2b(text.encode(errors="surrogatepass"), digest_size=32).digest()
 
 
 def _secrets(call: Call) -> tuple[bytes, ...]:
