@@ -71,9 +71,10 @@ TEMPLATES: dict[str, Sequence[str]] = {
     "vmgroup.allocate": ["NAME={name} ROLE=[NAME=web]"],
     "vn.add_ar": _RANGES,
     "vn.reserve": ["NAME={name} SIZE=3", "NETWORK_ID={vn} SIZE=1"],
-    "vn.update": [_NOTE, "MTU=140{n}", "SECURITY_GROUPS={secgroup}"],
+    "vn.update": [_NOTE, "GATEWAY_TO={vn}", "MTU=140{n}", "SECURITY_GROUPS={secgroup}"],
     "vn.update_ar": ["AR=[AR_ID={n}, SIZE=1{n}]", "AR=[AR_ID=0, SECURITY_GROUPS={secgroup}]"],
     "vrouter.allocate": ["NAME={name} " + nic for nic in _FLOATING],
+    "vrouter.addforward": ["VM_ID={vm} PUBLIC_PORT=8{n}", "VM_ID={vm} PROTOCOL=ALL"],
     "vrouter.attachnic": _FLOATING,
     "group.vlan": ["RULE=[ID=100-200, SCOPE=VLAN_ID, VNTEMPLATE=-1]"],
     "quota": ["VM=[VMS=9{n}]"],
@@ -88,7 +89,7 @@ TEMPLATES: dict[str, Sequence[str]] = {
 _ACTIONS = """terminate terminate-hard poweroff poweroff-hard resume resume resume release release
     hold suspend stop undeploy reboot resched"""
 _SMALL = """ar_id disk_id nic_id pci_id role_id sched_id snapshot_id execution_id operation status
-    type"""
+    type forward_id"""
 _UNLIMITED = """start end state seconds since until start_time end_time start_month start_year
     end_month end_year egid valid_period"""
 _ZERO = """zone_id server_id result index prev leader_id leader_commit leader_term term prev_index

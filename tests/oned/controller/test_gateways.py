@@ -11,6 +11,7 @@ from oned.controller import gateways
 from oned.controller.drivers.dummy import DummyConnection
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.tasks import Tasks
+from oned.model import comparison
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts import maintenance, reports
 from oned.resources.hosts.gateway_placements import PLACEMENTS
@@ -22,6 +23,7 @@ from proof.sim.clock import Clock
 from proof.sim.loop import Agenda, Loop
 from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
 from tests.oned.resources.support.gateway_zone import Zone
+from tests.oned.resources.support.scheduling_zone import parse
 
 
 class Machine(DummyConnection):
@@ -276,6 +278,32 @@ def test_a_disabled_host_keeps_a_gateway_only_if_no_other_takes_it(leader):
         leader.zone.call("host.status", oid, 1, False)
         leader.settle()
         assert leader.roles().keys() == {second, 3 - first - second}
+
+
+def test_a_restored_zone_removes_unknown_gateways_once_it_has_compared_their_host(idle):
+    machine = idle.machines[0]
+    machine.kept = {"7": {"generation": "later", "role": "active", "reason": ""}}
+    with idle.known.draft() as draft:
+        comparison.put_source(draft, comparison.Source("kvm-a"))
+    assert not idle.settle(lambda: idle.report(0))
+    with idle.known.draft() as draft:
+        comparison.SOURCES.put(draft, comparison.host_key("kvm-a"), None)
+    assert (idle.settle(), machine.kept) == ([[]], {})
+
+
+def test_only_prepared_hosts_get_gateways(idle):
+    idle.zone.set("host", 1, "GATEWAYS=NO")
+    for number in range(3):
+        idle.zone.network(name=f"n{number}")
+    idle.settle()
+    assert {it.host_id for it in PLACEMENTS.find(idle.known)} == {0, 2}
+
+
+def test_a_bridge_that_leads_to_no_other_host_has_its_gateway_on_one(idle):
+    text = "NAME=n VN_MAD=bridge GATEWAY_TO=0 AR=[TYPE=IP4, IP=10.0.0.1, SIZE=9]"
+    idle.zone.call("vn.allocate", parse(text), -1)
+    idle.settle()
+    assert list(idle.roles().values()) == ["ACTIVE"]
 
 
 def test_one_host_is_enough(idle):

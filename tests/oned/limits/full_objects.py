@@ -28,6 +28,7 @@ from oned.resources.vms.attributes.core import DISKS_MAX, NICS_MAX
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX
 from oned.resources.vms.definition import spec
 from oned.resources.vrouters import methods
+from oned.resources.vrouters.gateways.forwards import FORWARDS_MAX
 from oned.template.attributes import NAMES_MAX
 from oned.transactions.reservations import CHANGE_MAX
 from tests.oned.limits.builders import (
@@ -248,6 +249,22 @@ def virtual_routers(zone):
             zone.running(vm)
         zone(f"vrouter.{method}", router, argument)
     common(zone, "vrouter", router)
+    gateway(zone)
+
+
+def gateway(zone):
+    text = "NAME={} VN_MAD=vxlan PHYDEV=eth1 AUTOMATIC_VLAN_ID=YES AR=[TYPE=IP4, IP={}, SIZE=9]"
+    public = zone.admin("vn.allocate", text.format("outside", "198.51.100.1"), -1)
+    inside = zone.admin("vn.allocate", text.format("inside", "172.16.0.1"), -1)
+    nics = f"NIC=[NETWORK_ID={inside}] NIC=[NETWORK_ID={public}]"
+    router = zone.admin("vrouter.allocate", f"NAME=g TYPE=GATEWAY {nics}")
+    vm = zone.admin("vm.allocate", f"{CAPACITY} NIC=[NETWORK_ID={inside}]", True)
+    forwards = zone.several(
+        lambda it: zone.admin("vrouter.addforward", router, f"VM_ID={vm} PUBLIC_PORT={it + 1}"),
+        FORWARDS_MAX,
+    )
+    zone.admin("vrouter.delforward", router, forwards[0])
+    zone.admin("vrouter.delete", router)
 
 
 @covers("vmgroup")

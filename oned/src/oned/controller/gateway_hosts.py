@@ -229,6 +229,9 @@ class GatewayHosts:
         async with self._links.to(target, can_wait=True) as connection:
             # Read before the gateways are built, so that those lack what is confirmed as removed.
             placements, retired = self._changes.read(_rows, host_id)
+            known = {str(it.router_id) for it in placements}
+            if unknown := sorted((host.kept or {}).keys() - known):  # as after a restore
+                _log.warning("a host removes unknown gateways", host=host_id, gateways=unknown)
             error = await self._send(host_id, host, connection, placements)
         if error:
             host.kept = None

@@ -3,7 +3,7 @@
 Nothing here writes to the database.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 
 from oned.base.clock_and_rng import SYSTEM
 from oned.base.errors import StorageError
@@ -134,16 +134,22 @@ def raised(reader: Reader, level: int) -> Change:
         if migration.is_automatic and before < migration.level <= level
     ]
     started = [PROGRESS.insert(progress) for progress in due if progress]
-    return Change((*_added_by_levels(before, level), *started))
+    counted = {name for (name,) in reader.rows("SELECT tablename FROM pool_control")}
+    return Change((*_added_by_levels(before, level, counted), *started))
 
 
-def _added_by_levels(after: int, level: int) -> tuple[Statement, ...]:
+def _added_by_levels(
+    after: int, level: int, counted: Container[object] = ()
+) -> tuple[Statement, ...]:
     """Return the statements that take a zone from the level ``after`` to ``level``.
 
-    They create the new levels' ID counters and default objects, and record the level.
+    They create the new levels' ID counters and default objects, and record the level. The tables
+    in ``counted`` have their counters already.
     """
     models = [model for model in MODELS if after < model.KIND.level <= level]
-    tables = [table for table in TABLES if after < table.level <= level]
+    tables = [
+        table for table in TABLES if after < table.level <= level and table.name not in counted
+    ]
     return (*defaults.of_tables(models, tables), *levels.reached(level))
 
 

@@ -106,6 +106,15 @@ def test_a_gateway_is_no_peer_of_the_security_group_default(served):
     assert list(found.macs.values()) == [served.shown("vm", 0, "TEMPLATE/NIC/MAC")]
 
 
+def test_existing_vms_are_outdated_only_if_their_gateway_changes(served):
+    served.call(
+        "vn.update", 1, parse("VN_MAD=vxlan PHYDEV=eth1 GATEWAY_SETTINGS=[DNS=10.9.9.9]"), 0
+    )
+    assert served.shown("vn", 1, "OUTDATED_VMS/ID | //GATEWAY_SETTINGS/DNS") == ["10.0.0.1"]
+    served.call("vrouter.delete", 0)
+    assert served.shown("vn", 1, "OUTDATED_VMS/ID | //GATEWAY_SETTINGS/DNS") == ["0"]
+
+
 @pytest.mark.parametrize(("port", "is_closed"), [(22, False), (80, True)])
 def test_a_forward_to_a_closed_port_says_how_to_open_it(served, port, is_closed):
     call = new_call(served.known, ALICE)

@@ -193,6 +193,9 @@ ELSEWHERE = {
     "api/test_api_zones.py::delserver": "zone.delserver",
     "api/test_api_zones.py::resetserver_is_for_followers": "zone.resetserver",
     "api/test_api_zones.py::raftstatus_of_a_leader": "zone.raftstatus",
+    "resources/networks/test_builtin_gateways.py::a_forward_ends_with_its_vm": (
+        "vrouter.addforward vrouter.delforward"
+    ),
     "api/test_hooks.py::the_log_keeps_the_latest_results": "hook.retry hooklog.info",
     "resources/vms/scheduler/test_cluster_plans.py::balancing_keeps_the_limit": (
         "cluster.optimize cluster.planexecute"

@@ -11,6 +11,7 @@ from oned.resources.images import Image
 from oned.resources.networks import Network, updates
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Compiler
+from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import network_update
@@ -268,3 +269,18 @@ def test_a_nic_still_follows_its_network_when_its_group_has_a_new_id(zone):
     assert "differs" not in zone.reclaim()
     zone.update("vn", f"SECURITY_GROUPS={strict}")
     assert settle(zone) == (f"{strict},{web}", "YES", "UPDATED")
+
+
+def test_a_reclaimed_vm_keeps_the_forwards_to_the_nics_that_it_still_has(zone):
+    text = "NAME={0} VN_MAD=bridge BRIDGE={0} AR=[TYPE=IP4, IP=10.{1}.0.1, SIZE=9] {2}"
+    public = zone.call("vn.allocate", parse(text.format("public", 8, "")), -1)
+    inside = zone.call("vn.allocate", parse(text.format("inside", 9, f"GATEWAY_TO={public}")), -1)
+    zone.deploy(f"NIC=[NETWORK_ID={inside}] NIC=[NETWORK_ID={inside}, IP=10.9.0.7]")
+    for nic in (0, 1):
+        zone.call("vrouter.addforward", 0, parse(f"VM_ID=0 NIC_ID={nic} PROTOCOL=ALL"))
+    backup = zone.back_up()
+    zone.call("vm.detachnic", 0, 1), zone.run()
+    zone.go_back(backup)
+    assert "forward 2 from 10.8.0.3 has ended with its NIC" in zone.reclaim()
+    assert [it.nic_id for it in FORWARDS.find(zone.known)] == [0]
+    zone.assert_manageable()

@@ -262,7 +262,7 @@ def register(registry: Registry) -> None:
             "one.vrouter.addforward",
             forwards.add,
             *(integer("id"), template("template")),
-            rights=(*verbs.needed(Right.MANAGE, _KIND), *verbs.needed(Right.MANAGE, Vm.KIND)),
+            rights=verbs.needed(Right.MANAGE, _KIND),
             summary="Forward a gateway's ports, or a whole public address, to a VM, and return the"
             " forward's ID (not in OpenNebula)",
         )

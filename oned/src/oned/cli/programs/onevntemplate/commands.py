@@ -26,7 +26,7 @@ _GATEWAY = Option(
 def _compose(given: Given) -> str:
     """Return the template text for the options: an address range, and GATEWAY_TO."""
     word = given.get(_GATEWAY.name, "")
-    if not word or IP.read(word, None):
+    if not word or IP.read(word, None) is not None:
         return compose(given)
     others = {name: it for name, it in given.items() if name != _GATEWAY.name}
     return f"{compose(others)}\n{template_text(('GATEWAY_TO', word))}"

@@ -52,8 +52,7 @@ def disconnect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
 
 
 def release(draft: Draft, vm: Vm) -> None:
-    """End the forwards to a terminated VM. Remove it from its router, and release its ports."""
-    gateway_rows.end_forwards_to(draft, vm.oid)
+    """Remove a terminated VM from its virtual router, if it has one, and release its ports."""
     if "VROUTER_ID" in vm.spec:
         for nic in vm.spec.vectors("NIC"):
             disconnect(draft, vm, nic)

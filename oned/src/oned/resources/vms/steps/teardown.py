@@ -3,6 +3,7 @@
 from oned.agent.protocol import Result, Work
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
+from oned.resources.vm_sets.vrouters import gateway_rows
 from oned.resources.vms.backups import rows as backups
 from oned.resources.vms.definition import spec
 from oned.resources.vms.lifecycle import COMMIT, FAIL, Next, Operation, Role, Run, engine, step
@@ -147,6 +148,7 @@ def end_vm(run: Run, *, damaged: bool = False) -> State:
     run.vm.etime = run.call.now
     backups.release(run.draft, run.vm)
     spec.release(run.draft, run.vm, damaged=damaged)
+    gateway_rows.end_forwards_to(run.draft, run.vm.oid)
     return State.DONE
 
 

@@ -17,7 +17,7 @@ from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import Lease
 from oned.resources.networks.router_ports import PORTS, ROUTER
 from oned.resources.secgroups.model import SecurityGroup
-from oned.resources.vm_sets.vrouters import interfaces
+from oned.resources.vm_sets.vrouters import gateway_rows, interfaces
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.network import nic_groups, nic_links, nics
@@ -44,6 +44,24 @@ def book(intake: Intake) -> None:
             if "NETWORK_ID" in nic and "AR_ID" in nic:
                 _connect(intake, nic, router)
         interfaces.replace(spec, devices, name)
+    _end_lost_forwards(intake)
+
+
+def _end_lost_forwards(intake: Intake) -> None:
+    """End the forwards to NICs that the VM has lost or replaced since the restored point."""
+    draft = intake.draft
+    by_id = {nic["NIC_ID"]: nic for nic in nics.with_aliases(intake.vm)}
+    for forward in draft.find(gateway_rows.FORWARDS, vm=intake.vm.oid):
+        nic: Items = by_id.get(str(forward.nic_id), {})
+        gateway = draft.get(gateway_rows.GATEWAYS, forward.router_id)
+        networks = nic.get("NETWORK_ID"), nic.get("PARENT_NETWORK_ID")
+        if (
+            nic.get("IP") != forward.target
+            or not gateway
+            or str(gateway.network_id) not in networks
+        ):
+            gateway_rows.end_forward(draft, forward)
+            intake.note(f"forward {forward.id} from {forward.address} has ended with its NIC")
 
 
 def compare(intake: Intake) -> None:
@@ -158,9 +176,12 @@ def _describe_network(intake: Intake, nic: Items) -> str:
             f" {address} (onevnet reserve, with --address_range and --ip or --mac), then give it"
             f" to {intake.heir(recorded).name} (onevnet chown)"
         )
+    # A gateway is its guests' name server and router. Nothing else records that they had one.
+    is_served = "DNS" in nic and nic["DNS"] == nic.get("GATEWAY")
+    advice = f", and with GATEWAY_TO if {nic['DNS']} was its own gateway" if is_served else ""
     return (
         f'create the network "{name}" again, with {_listed(nic, _SEGMENT) or "its VLAN"} and an'
-        f" address range that has {address} (onevnet create)"
+        f" address range that has {address}{advice} (onevnet create)"
     )
 
 
