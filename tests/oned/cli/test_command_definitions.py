@@ -10,6 +10,7 @@ import click
 import pytest
 
 from oned.cli import programs
+from oned.cli.abbreviations import Abbreviating
 from oned.cli.server.main import oned
 from oned.cli.server.onedb import onedb
 
@@ -72,3 +73,7 @@ def test_shell_completion_script(program):
         check=False,
     )
     assert f"#compdef {program}" in completed.stdout
+
+
+def test_every_command_takes_abbreviated_options():
+    assert not [" ".join(path) for path, it in ALL if not isinstance(it, Abbreviating)]

@@ -257,6 +257,13 @@ def test_a_dump_is_called_by_its_name(database, tmp_path, capsys, head, said):
     assert database.read_bytes() == before
 
 
+@pytest.mark.parametrize("backup", [gzip.compress(b'{"format":1}'), b"age-encryption.org/v1\n"])
+def test_a_backup_that_was_compressed_is_called_so(tmp_path, capsys, backup):
+    (packed := tmp_path / "one.bck.gz").write_bytes(gzip.compress(backup))
+    assert run("verify", packed) == 255
+    assert "run gunzip" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize(
     ("server_id", "advice"),
     [

@@ -186,3 +186,9 @@ def test_a_file_in_the_first_format_still_opens(tmp_path):
     example = Path(__file__).with_name("sealed-format-1.bck")
     assert backups.unseal(example, tmp_path / "plain", key) == MANIFEST
     assert (tmp_path / "plain").read_bytes() == b"example"
+
+
+@pytest.mark.parametrize("joint", [" ", ""])
+def test_a_recovery_key_may_be_pasted_as_one_line(tmp_path, joint):
+    (path := tmp_path / "key").write_text(KEY.text().replace("\n", joint))
+    assert RecoveryKey.read(path).text() == KEY.text()

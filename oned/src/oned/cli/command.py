@@ -17,9 +17,10 @@ import click
 from oned import __version__
 from oned.base.constants import OPENNEBULA_VERSION
 from oned.base.errors import OnedError
+from oned.cli.abbreviations import Abbreviating, Group
 from oned.cli.lazy_commands import LazyCommands
 from oned.cli.terminal import drop_unwritable_output, echo, prepare_streams
-from oned.cli.topics import EVERYDAY, TopicGroup, example
+from oned.cli.topics import EVERYDAY, example
 lazy from oned.model.calls import failures
 lazy from oned.template.types import BOOLEAN
 
@@ -82,11 +83,8 @@ class ArityError(click.UsageError):
         return f"{self.message}\n\n{self.ctx.get_help()}" if self.ctx else self.message
 
 
-class ResourceCommand(click.Command):
+class ResourceCommand(Abbreviating):
     """One subcommand, with OpenNebula's usage text and its message for missing arguments."""
-
-    later: Sequence[str] = ()
-    """OpenNebula's options that are not supported yet."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -138,7 +136,7 @@ class ResourceCommand(click.Command):
         return "\n".join([*lines, "", *_options(self, ctx)])
 
 
-class ResourceGroup(TopicGroup):
+class ResourceGroup(Group):
     """A program whose subcommands act on one kind of resource."""
 
     command_class = ResourceCommand

@@ -10,12 +10,12 @@ import click
 from oned.base import advice
 from oned.base.errors import ConfigError
 from oned.cli import startup
+from oned.cli.abbreviations import Group
 from oned.cli.command import exit_code, run, version_text
 from oned.cli.server import pki_commands
 from oned.cli.server.options import config_option, default_ca
 from oned.cli.settings import default_path, settings
 from oned.cli.terminal import echo
-from oned.cli.topics import TopicGroup
 from oned.config import (
     default_text,
     load_config,
@@ -44,7 +44,7 @@ EXIT_FAILURE = 1
 _HELP = {"help_option_names": ["-h", "--help"]}
 
 
-@click.group(cls=TopicGroup, context_settings=_HELP)
+@click.group(cls=Group, context_settings=_HELP)
 @click.version_option(None, "-V", "--version", message=version_text("oned"), package_name="oned")
 def oned() -> None:
     """OneZone's server: an OpenNebula front-end daemon, kept available by Raft."""
@@ -388,7 +388,7 @@ def demo(directory: Path, zones: int, *, examples: bool) -> None:
     local_demo.run(directory, zones, examples=examples)
 
 
-@oned.group("zone", cls=TopicGroup, path="oned zone")
+@oned.group("zone", cls=Group, path="oned zone")
 def zone() -> None:
     """Run a whole zone on this machine, for trials and tests."""
 

@@ -81,7 +81,7 @@ def _parameter(names: tuple[str, ...]) -> str:
 
 
 def refuse_dump(location: str, path: Path) -> None:
-    """Raise ``StorageError`` if the file at ``path`` is an SQL dump or an SQLite database.
+    """Raise ``StorageError`` if the file at ``path`` is an SQL dump, a database or gzipped.
 
     Users mistake these for backups. Any other file passes. ``location`` names the file in the
     message.
@@ -94,6 +94,10 @@ def refuse_dump(location: str, path: Path) -> None:
                 head = packed.read(_HEAD_BYTES)
         except OSError, EOFError, zlib.error:
             return  # a truncated backup, which its reader will report
+        if head.startswith((b"\x1f\x8b", b"age-encryption.org/")):  # a plain or sealed backup
+            raise StorageError(
+                f"{location} is a backup that was compressed: run gunzip on it first"
+            )
     if head.startswith(b"SQLite format 3\0"):
         raise StorageError(
             f"{location} is a database, not a backup: make one with 'onedb backup -s {location}'"

@@ -6,11 +6,11 @@ import click
 
 from oned.base.constants import CA_PORT
 from oned.base.errors import PeerError
+from oned.cli.abbreviations import Group
 from oned.cli.server import rotating
 from oned.cli.server.options import config_option, default_ca
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
-from oned.cli.topics import TopicGroup
 from oned.net import pki
 from oned.net.pki.latest_keys import LatestKeys
 lazy from oned.cli.server import enrolment
@@ -25,7 +25,7 @@ _ca_option = click.option(
 )
 
 
-@click.group("pki", cls=TopicGroup, path="oned pki")
+@click.group("pki", cls=Group, path="oned pki")
 def certificates() -> None:
     """Manage the CA and the certificates of a zone."""
 

@@ -1,5 +1,10 @@
 """Options and filters of the commands that report on a period."""
 
+import re
+import time
+from datetime import datetime
+from typing import Any
+
 import click
 lazy from lxml.etree import _Element
 
@@ -12,7 +17,20 @@ NO_LIMIT = -1
 _ALL = -2
 _DAYS = ("%m/%d/%Y", "%Y/%m/%d", "%Y-%m-%d")
 _HOURS = ("", " %H:%M", " %H:%M:%S")
-TIME = click.DateTime([day + hour for day in _DAYS for hour in _HOURS])
+
+
+class Time(click.DateTime):
+    """A date with an optional time of day. MM/DD is in the current year."""
+
+    def convert(
+        self, value: Any, param: click.Parameter | None, ctx: click.Context | None
+    ) -> datetime:
+        if isinstance(value, str):
+            value = re.sub(r"^\d\d?/\d\d?(?= |$)", rf"\g<0>/{time.localtime().tm_year}", value)
+        return super().convert(value, param, ctx)
+
+
+TIME = Time([day + hour for day in _DAYS for hour in _HOURS])
 
 user_option = click.option("-u", "--userfilter", "user", metavar="user", help="Only this owner")
 group_option = click.option("-g", "--group", metavar="group", help="Only this group")

@@ -42,6 +42,7 @@ GIVE_A_KEY = (
 _SIGNING_PREFIX = "ONEZONE-SIGNING-KEY-"
 _SIGNING_INFO = b"onezone signing key 1"
 _IDENTITY_INFO = b"onezone identity 1"
+_IDENTITY = re.compile(r"AGE-SECRET-KEY-1[0-9A-Z]{58}", re.IGNORECASE)
 _AGE_LINE = re.compile(rf"age1|AGE-SECRET|{_SIGNING_PREFIX}", re.IGNORECASE)
 _SEALING_LINES = re.compile(rf"(age1[0-9a-z]{{58}})\n{_SIGNING_PREFIX}([0-9A-Fa-f]{{64}})")
 
@@ -314,5 +315,7 @@ def _read_lines(path: Path, what: str) -> dict[int, str]:
         text = textfiles.read_text(path, FILE_BYTES)
     except OSError as error:
         raise StorageError(f"the {what} {path} cannot be read: {error.strerror}") from None
+    if "\n" not in text.strip() and (pasted := _IDENTITY.findall(text)):
+        text = "\n".join(pasted)  # Pasting has joined the lines, so its comment would hide the key.
     lines = enumerate(map(str.strip, text.split("\n")), 1)
     return {number: line for number, line in lines if line and not line.startswith("#")}

@@ -55,11 +55,13 @@ def create(
         raise CommandError("A name is needed: onegroup create NAME")
     if admin_user and not admin_password:
         raise CommandError("An administrator needs a password: --admin_password")
-    encode_rule(f"@0 {resources}/* CREATE *")
+    if resources := resources.strip():
+        encode_rule(f"@0 {resources}/* CREATE *")
     created = [("group", int(session.call("one.group.allocate", name)))]
     group = created[0][1]
     try:
-        session.call("one.acl.addrule", *encode_rule(f"@{group} {resources}/* CREATE *"))
+        if resources:
+            session.call("one.acl.addrule", *encode_rule(f"@{group} {resources}/* CREATE *"))
         if admin_user:
             account: list[Any] = [admin_user, admin_password, admin_driver or "core", [group]]
             user = session.call("one.user.allocate", *account)

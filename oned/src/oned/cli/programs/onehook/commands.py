@@ -23,7 +23,7 @@ lazy from oned.cli.toolkit.session import Session
 _HOOK = Resource("hook")
 _RECORDS = "HOOKLOG/HOOK_EXECUTION_RECORD"
 _CODE = "EXECUTION_RESULT/CODE"
-_TIME = click.DateTime(["%m/%d/%y", *reports.TIME.formats])
+_TIME = reports.Time(["%m/%d/%y", *reports.TIME.formats])
 _COLUMNS = (
     Column("HOOK", "ID of the hook", 4, text("HOOK_ID"), adjusts=True),
     Column("ID", "ID of the execution", 4, text("EXECUTION_ID"), adjusts=True),

@@ -256,7 +256,7 @@ def _write(path: Path, content: str) -> None:
     ``CommandError``.
     """
     try:
-        path.parent.mkdir(mode=0o700, exist_ok=True)
+        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         path.touch(mode=0o600)
         path.chmod(0o600)
         path.write_text(f"{content}\n", encoding="utf-8")

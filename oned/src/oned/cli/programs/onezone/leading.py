@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import click
 
+from oned.cli.abbreviations import Abbreviating
 from oned.cli.client import Client, ClientError, client_from_environment
 from oned.cli.credentials import find_session
 from oned.cli.terminal import echo
@@ -15,7 +16,7 @@ lazy from oned.cli.toolkit.outages import is_outage
 EXIT_NOT_LEADER = 1
 
 
-@click.command("is-leader")
+@click.command("is-leader", cls=Abbreviating)
 @click.option("-v", "--verbose", is_flag=True, help="Also print the answer")
 def is_leader(*, verbose: bool) -> None:
     """Exit with 0 if this machine's server leads the zone, for cron jobs that must run once.
