@@ -248,3 +248,24 @@ async def test_create_vm_offers_the_storage_and_says_what_a_failure_would_do(
 
 def same(call):
     return call
+
+
+async def test_every_choice_of_a_new_vms_restart_policy_has_its_effect(admin, one):
+    template = await one("template.allocate", "NAME=web CPU=1 MEMORY=64 HA_POLICY=RESTART")
+    fields = (await describe(admin, "vm-create", template))["fields"]
+    (field,) = (it for it in fields if it["name"] == "HA_POLICY")
+    assert field["is_required"], "the page would add the choice None, which changes nothing"
+    await accepted(admin, "vm-create", template, HA_POLICY="NONE")
+    assert (await one("vm.info", 0)).USER_TEMPLATE["HA_POLICY"] == "NONE"
+
+
+async def test_move_storage_preselects_no_datastore_that_would_end_restarts(admin, one):
+    async def offer(vm, **values):
+        form = await describe(admin, "vm-move-storage", vm, **values)
+        return form["fields"][0]["value"], "cannot restart" in form["warning"]
+
+    local, shared = await deploy(one, "local", 0), await deploy(one, "shared")
+    assert await offer(local) == (str(SHARED), False)
+    assert await offer(shared) == ("", False)
+    assert (await offer(shared, DATASTORE_ID="0"))[1]
+    assert (await submit(admin, "vm-move-storage", shared))["field"] == "DATASTORE_ID"

@@ -240,3 +240,13 @@ async def test_an_image_in_error_needs_attention(admin, one, database):
 
 async def test_disabling_a_user_warns_of_their_schedules(admin, alice):
     assert "that they have scheduled" in (await describe(admin, "user-disable", 2))["warning"]
+
+
+async def test_overlapping_ranges_count_each_address_once(admin, one):
+    ranges = "AR=[TYPE=IP4, IP=10.0.0.1, SIZE=2] AR=[TYPE=IP4, IP=10.0.0.2, SIZE=2]"
+    await one("vn.allocate", f"NAME=lan VN_MAD=bridge {ranges}", -1)
+    for last in (1, 2, 3):
+        await one("vn.hold", 0, f"LEASES=[IP=10.0.0.{last}]")
+    (item,) = (await admin.view(view="overview"))["data"]["attention"]
+    network = (await admin.view(view="network", id=0))["data"]
+    assert (item["problem"], network["used"], network["size"]) == ("network_full", 3, 3)

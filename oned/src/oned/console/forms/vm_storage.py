@@ -5,6 +5,7 @@ A VM *survives* its host if it restarts on another one after a failure, which ne
 
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
+from dataclasses import replace
 
 from lxml import etree
 
@@ -25,12 +26,14 @@ from oned.resources.datastores import Datastore
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.hosts.model import Host
 from oned.resources.reactions.fencing import forecast
+from oned.resources.vms.ha import policy
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler.screening import DATASTORES
 from oned.template import Template, types
 
 _STORAGE = "STORAGE"
 _SECTION = "Storage and availability"
+_LOCAL_WARNING = "On this datastore, the VM cannot restart with its data if its host fails."
 
 
 def _system_datastores(viewer: Viewer) -> list[Option]:
@@ -62,9 +65,9 @@ class PlacedVm(Form):
         own = HA_POLICY.read(template.get("HA_POLICY"), "")
         options = [] if own else [Option("", availability.INHERITED)]
         options += [Option(*pair) for pair in availability.POLICIES.items()]
-        yield Field(
-            "HA_POLICY", "Restart policy", HA_POLICY, own, options=options, section=_SECTION
-        )
+        policy_field = Field("HA_POLICY", "Restart policy", HA_POLICY, own, section=_SECTION)
+        # An empty answer could not undo the template's policy.
+        yield replace(policy_field, options=options, is_required=bool(own))
 
     def add_storage(self, template: Template) -> None:
         """Add the changed answers to ``storage_fields`` to the new VM's ``template``."""
@@ -119,6 +122,7 @@ class MoveStorage(VmForm):
         ]
         if not self._stores:
             raise Refused("", "Its cluster has no other system datastore. Add a shared one first")
+        self._stores.sort(key=lambda option: self._ends_restarts(int(option.value)))
         first = int(self._stores[0].value)
         store = types.Integer().read(self.typed.get("DATASTORE_ID", ""), first)
         candidates = [option async for option in self._candidates()]
@@ -127,6 +131,14 @@ class MoveStorage(VmForm):
             for way in candidates
             if not (await dry_runs.decide(self.viewer, self._move(store, way.value))).failure
         ] or candidates[-1:]  # Its dry run then shows the refusal.
+
+    def _ends_restarts(self, oid: int) -> bool:
+        """Return True if the VM could restart on another host now, but not from this datastore."""
+        call, vm = self.viewer.call(), self.vm
+        own, other = (call.peek(Datastore, it) for it in (vm.current_history.ds_id, oid))
+        return bool(
+            own and other and policy.could_leave(vm, own) and not policy.could_leave(vm, other)
+        )
 
     async def _candidates(self) -> AsyncIterator[Option]:
         """Yield the ways to move, least disruptive first. A value is "HOST_ID/[live]"."""
@@ -145,15 +157,24 @@ class MoveStorage(VmForm):
     def fields(self) -> Iterator[Field]:
         """Ask for the new datastore, and for the way to get there."""
         hint = "On shared storage, the VM can restart elsewhere if its host fails."
-        yield Field("DATASTORE_ID", "Datastore", hint=hint, is_required=True, options=self._stores)
+        stores = self._stores
+        if self._ends_restarts(int(stores[0].value)):
+            hint = "No other datastore would let the VM restart elsewhere if its host fails."
+            stores = [Option("", "Choose one"), *stores]
+        yield Field("DATASTORE_ID", "Datastore", hint=hint, is_required=True, options=stores)
         yield Field("WAY", "How", is_required=True, options=self._ways)
 
     def warning(self) -> str:
-        """Return a warning if a running guest will be paused, and otherwise ""."""
+        """Return a warning if a running guest will be paused, or could no longer restart."""
         runs = self.vm.lifecycle_state.without_backup is State.RUNNING
-        return PAUSE_WARNING if runs and not self.values["WAY"].endswith("live") else ""
+        pause = PAUSE_WARNING if runs and not self.values["WAY"].endswith("live") else ""
+        loss = _LOCAL_WARNING if self._ends_restarts(self.number("DATASTORE_ID")) else ""
+        return f"{loss} {pause}".strip()
 
     def call(self) -> ApiCall:
+        """Build the migration. Raises ``Refused`` if no datastore is chosen."""
+        if not self.values["DATASTORE_ID"]:
+            raise Refused("DATASTORE_ID", "Choose a datastore")
         return self._move(self.number("DATASTORE_ID"), self.values["WAY"] or self._ways[0].value)
 
     def _move(self, store: int, way: str) -> ApiCall:

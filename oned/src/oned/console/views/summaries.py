@@ -20,6 +20,7 @@ from oned.resources.hosts import model as hosts
 from oned.resources.images import model as images
 from oned.resources.markets.model import AppState, AppType
 from oned.resources.networks.drivers import SWITCHES
+from oned.resources.networks.ranges import count_addresses
 from oned.template import Vector, types
 
 _LABELS_MAX = 50
@@ -174,6 +175,15 @@ def driver(network: etree._Element) -> dict[str, str]:
     return {"VN_MAD": network.findtext("VN_MAD", ""), **own}
 
 
+def _span(address_range: etree._Element) -> tuple[dict[str, int], int]:
+    """Return the first MAC, IP and IP6 of a range's XML, as far as it has them, and its size."""
+    firsts = {}
+    for key, kind in (("MAC", types.MAC), ("IP", types.IP4), ("IP6", types.IP6)):
+        if (first := kind.read(address_range.findtext(key) or "", None)) is not None:
+            firsts[key] = int(first)
+    return firsts, int(address_range.findtext("SIZE") or 0)
+
+
 def network_row(network: etree._Element) -> Json:
     ranges = network.findall("AR_POOL/AR")
     return (
@@ -181,9 +191,7 @@ def network_row(network: etree._Element) -> Json:
         | texts(network, driver="VN_MAD", bridge="BRIDGE", vlan="VLAN_ID")
         | numbers(network, used="USED_LEASES")
         | {
-            "size": float(
-                sum(int(address_range.findtext("SIZE") or 0) for address_range in ranges)
-            ),
+            "size": float(count_addresses(map(_span, ranges))),
             "first": next(filter(None, map(address, ranges)), ""),
         }
     )

@@ -262,6 +262,22 @@ def _index(within: Range, key: str, address: int) -> int:
     return -1
 
 
+def count_addresses(spans: Iterable[tuple[Mapping[str, int], int]]) -> int:
+    """Return how many NICs fit into ranges that may overlap, given their ``firsts`` and sizes."""
+    spans = list(spans)
+
+    def distinct(key: str) -> int:
+        """Count each address of this kind once, and the ranges without that kind in full."""
+        total = sum(size for firsts, size in spans if key not in firsts)
+        end = 0
+        for first, size in sorted((firsts[key], size) for firsts, size in spans if key in firsts):
+            total += max(first + size - max(first, end), 0)
+            end = max(end, first + size)
+        return total
+
+    return min(map(distinct, ("MAC", "IP", "IP6")))
+
+
 class Overlaps:
     """Finds the ranges that share addresses."""
 

@@ -14,6 +14,7 @@ from oned.resources.hosts.gateway_placements import PLACEMENTS, Role
 from oned.resources.images import model as images
 from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
+from oned.resources.networks.ranges import count_addresses
 from oned.resources.problems.affected import Affected
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
@@ -149,13 +150,9 @@ def of_gateway(call: Call, body: str) -> Iterator[Affected]:
 def of_network(call: Call, body: str) -> Iterator[Affected]:
     """Yield a problem if a network is full. Shared ranges do not count, since they never fill."""
     network = Network.parse(body)
-    size = 0
-    for addresses in network.ranges:
-        if not addresses.is_shared:
-            if StoredLeases(call, network.oid, addresses).count() < addresses.size:
-                return
-            size += addresses.size
-    if size:
+    ranges = [addresses for addresses in network.ranges if not addresses.is_shared]
+    size = count_addresses((addresses.firsts(), addresses.size) for addresses in ranges)
+    if size and size <= sum(StoredLeases(call, network.oid, it).count() for it in ranges):
         yield Affected(
             problems.NETWORK_FULL,
             "vnet",
