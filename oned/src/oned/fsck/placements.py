@@ -139,7 +139,8 @@ def _check_home(content: Content, vm: Object, rows: list[Placement]) -> Iterator
         )
         resized = home._replace(cpu=expected.cpu, memory_kb=expected.memory_kb)
         yield Finding(text, (Put(TABLE, resized),), sources(vm.oid))
-    elif home.port and home.port != expected.port:
+    elif home.port and home.port != expected.port and any(vm.each("TEMPLATE/GRAPHICS")):
+        # A port stays reserved after GRAPHICS is removed, since the guest may still use it.
         text = f"{vm.key} shows VNC port {expected.port} instead of {home.port}"
         fix = SetText(*vm.key, "TEMPLATE/GRAPHICS/PORT", str(home.port))
         yield Finding(text, (fix,), sources(vm.oid))

@@ -70,6 +70,8 @@ def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
             aliases.append(_alias(draft, vm, items, nics, aliases, devices))
     for nic in nics:
         nic.update(checks.given(alias_ids(nic["NIC_ID"], aliases)))
+    for number, nic in enumerate(nics):
+        _warn_of_same_mac(draft, vm, nic, nics[:number])
     return {"NIC": nics, "PCI": devices, "NIC_ALIAS": aliases}
 
 
@@ -82,11 +84,25 @@ def resolve_another(draft: Draft, vm: Vm, name: str, written: Mapping[str, str])
     items = attributes.items(name, written)
     if name == "NIC":
         with checks.inside(name):
-            return _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), items)
+            nic = _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), items)
+        _warn_of_same_mac(draft, vm, nic, vm.spec.vectors("NIC"))
+        return nic
     nics, aliases, devices = map(vm.spec.vectors, ("NIC", "NIC_ALIAS", "PCI"))
     if name == "PCI":
         return _pci(draft, vm, items, [*nics, *aliases], devices)
     return _alias(draft, vm, items, nics, aliases, devices)
+
+
+def _warn_of_same_mac(draft: Draft, vm: Vm, nic: Mapping[str, str], others: _Nics) -> None:
+    """Warn if a NIC has the MAC of one of ``others``, as networks with the same range cause."""
+    for other in others:
+        if "MAC" in nic and nic["MAC"] == other.get("MAC"):
+            text = (
+                f"NICs {other['NIC_ID']} and {nic['NIC_ID']} have the same MAC, {nic['MAC']}, so"
+                " the guest cannot tell them apart. Ask for another IP, or give one of the"
+                " networks' address ranges another MAC"
+            )
+            transitions.warn(draft, vm, text)
 
 
 def with_aliases(vm: Vm) -> list[Vector]:
