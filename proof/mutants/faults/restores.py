@@ -75,7 +75,7 @@ MUTANTS = (
         "reclaimed-vm-counted-twice",
         "Reclaiming refunds the quota of the version that it replaces.",
         f"{_RECLAIMING}.decision",
-        "usage.refund(draft, vm.uid, vm.gid, demand.usage(vm))",
+        "usage.refund(draft, vm.uid, vm.gid, demand.usage(draft.call, vm))",
         "pass",
     ),
 )

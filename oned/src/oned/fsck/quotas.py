@@ -4,9 +4,12 @@ A *usage metric* identifies one usage counter: the kind of quota, the ID of its 
 and the name of the limit, such as ("DATASTORE", "1", "SIZE").
 """
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator
 from decimal import Decimal
+from functools import partial
+from itertools import islice
 
 from oned.fsck import objects, sizes
 from oned.fsck.content import Content
@@ -25,6 +28,7 @@ from oned.fsck.objects import (
     Object,
     Unreadable,
 )
+from oned.model.tables.levels import Level
 from oned.model.tables.repairs import AddUsage, Delete
 
 type Metric = tuple[str, str, str]
@@ -35,6 +39,8 @@ type Usage = defaultdict[tuple[Key, Metric], Decimal | int]
 _TABLES = {USER: "user_quotas", GROUP: "group_quotas"}
 _IN_ROWS = {"IMAGE": "RVMS", "NETWORK": "LEASES"}
 _ONEADMIN = 0
+_KEEP_DISKS = (5, 6, 9)
+"""The actions in a history record that undeploy or stop a VM."""
 
 
 def check(content: Content) -> Iterator[Finding]:
@@ -93,7 +99,7 @@ def _count(content: Content) -> Usage:
     """Compute the actual usage by (user or group, metric). User and group oneadmin are skipped."""
     counted: Usage = defaultdict(int)
     for pool, amounts_of in (
-        (content.live_vms, _of_vm),
+        (content.live_vms, partial(_of_vm, _last_counted_vm(content))),
         (content.pools[IMAGE], _of_image),
         (content.pools[NETWORK], _of_reservation),
         (content.pools[ROUTER], _of_router),
@@ -113,7 +119,17 @@ def _count(content: Content) -> Usage:
     return counted
 
 
-def _of_vm(vm: Object) -> Amounts:
+def _last_counted_vm(content: Content) -> float:
+    """Return the highest ID of the VMs that count for the quotas of their system datastores."""
+    if content.level < Level.SAFE_DEFAULTS:
+        return -1
+    pending = content.select(
+        "data_migrations", "last_key", "WHERE name = 'system-datastore-quotas'"
+    )
+    return int(pending[0][0] or -1) if pending else math.inf
+
+
+def _of_vm(last_counted: float, vm: Object) -> Amounts:
     """Yield (metric, amount) for everything that a VM counts toward quotas."""
     devices = [device.text("TYPE") == "NIC" for device in vm.each("TEMPLATE/PCI")]
     amounts: dict[str, Decimal | int] = {
@@ -136,6 +152,10 @@ def _of_vm(vm: Object) -> Amounts:
         elif (disk.text("CLONE"), disk.text("LN_TARGET")) != ("NO", "NONE"):
             system_mb += sizes.disk_mb(disk)
     amounts["SYSTEM_DISK_SIZE"] = system_mb
+    for record in islice(vm.each(RECORD), 1):
+        has_disks = vm.state.is_on_host or record.number("ACTION", 0) in _KEEP_DISKS
+        if has_disks and vm.number("ID") <= last_counted:
+            yield ("DATASTORE", record.text("DS_ID"), "SIZE"), system_mb
     for cluster in ("", str(vm.first(RECORD).number("CID"))) if vm.state.is_on_host else ("",):
         yield from ((("VM", cluster, name), used) for name, used in amounts.items() if used)
     for nic in vm.each(*NICS):

@@ -11,6 +11,7 @@ from proof.sim.cloud.tables import Tables, Vm, ids, image_state, is_backup, is_i
 _WORK_WHILE_OFF = re.compile(
     r"((HOTPLUG|DISK)_\w+|PROLOG_MIGRATE)_(STOPPED|UNDEPLOYED|POWEROFF|SUSPEND)|BACKUP_POWEROFF|RESTORE"
 )
+_UNDEPLOY_OR_STOP = ("5", "6", "9")
 _QUOTA_TABLES = {"UID": "user_quotas", "GID": "group_quotas"}
 
 
@@ -42,6 +43,7 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
             for _ in vm.xml.iterfind("TEMPLATE/PCI"):
                 used[f"{prefix}PCI_DEV"] += 100
             used[f"{prefix}MEMORY"] += 100 * vm.memory_mb
+        of_others = used["VM//SYSTEM_DISK_SIZE"]
         used["VM//SYSTEM_DISK_SIZE"] += 100 * _total(vm.xml, "TEMPLATE/SNAPSHOT/SYSTEM_DISK_SIZE")
         for disk in vm.disks:
             is_beside_image = disk.get("CLONE_TARGET") == "SELF"
@@ -54,6 +56,9 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
             used[quota] += 0 if is_in_place(disk) else 100 * (int(disk["SIZE"]) + snapshots)
             if "IMAGE_ID" in disk:
                 used[f"IMAGE/{disk['IMAGE_ID']}/RVMS"] += 100
+        was_stored = vm.xml.findtext("HISTORY_RECORDS/HISTORY/ACTION") in _UNDEPLOY_OR_STOP
+        if vm.host or was_stored:
+            used[f"DATASTORE/{vm.datastore}/SIZE"] += used["VM//SYSTEM_DISK_SIZE"] - of_others
         for nic in vm.nics + vm.aliases:
             used[f"NETWORK/{nic['NETWORK_ID']}/LEASES"] += 100
     for image in (image for image in tables.images.values() if number(image, owner) == oid):

@@ -148,7 +148,7 @@ def test_a_refused_copy_leaves_nothing(zone, method, obstacle):
     zone.boot(NIC, DISKS)
     name, *rest = COPYING[method]
     if obstacle == "quota":  # The first disk fits.
-        used = sum(map(int, zone.shown("DATASTORE_QUOTA/DATASTORE/SIZE_USED", "user", ALICE.uid)))
+        used = sum(map(int, zone.shown("DATASTORE_QUOTA/*[ID=1]/SIZE_USED", "user", ALICE.uid)))
         zone.admin("user.quota", ALICE.uid, text(f"DATASTORE=[ID=1, SIZE={used + 2000}]"))
     elif obstacle == "state":
         zone.admin("vm.action", "poweroff", 0)

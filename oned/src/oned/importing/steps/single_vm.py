@@ -156,7 +156,7 @@ class VmConverter:
         if vm.read_only:  # The scheduler must skip it.
             vm.resched = 0
             vm.state = State.HOLD.value[0] if state is State.PENDING else vm.state
-        space.charge(vm, demand.usage(vm))
+        space.charge(vm, demand.usage(draft.call, vm))
 
 
 def _read(body: str) -> Vm:

@@ -82,6 +82,16 @@ class DataMigration:
         """Return True if the zone has reached the migration's level, and all rows are converted."""
         return call.has(self.level) and not call.reader.rows(*_UNFINISHED(self.name))
 
+    def has_visited(self, call: Call, key: int) -> bool:
+        """Return True if the migration has passed the row with this key, or has ended.
+
+        The read is tracked, so that no call acts on the answer just after a batch has changed it.
+        """
+        if not call.has(self.level):
+            return False
+        progress = PROGRESS.get(call.reader, self.name)
+        return progress is None or key <= json.loads(progress.last_key or "-1")
+
     def start(self, reader: Reader) -> Progress | None:
         """Return the initial progress row, for the caller to store; None if the table is empty."""
         count = rows.loose(self.table.name, f"SELECT COUNT(*) FROM {self.table.name}")  # noqa: S608

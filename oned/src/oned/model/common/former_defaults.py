@@ -5,7 +5,6 @@ attribute FORMER_DEFAULTS of each object that depends on it, and so does the imp
 to all objects that the migration has yet to visit. An update that removes it from the list ends it.
 """
 
-import json
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -13,7 +12,7 @@ from functools import partial
 from typing import Any
 
 from oned.model.calls.call import Call
-from oned.model.calls.data_migrations import PROGRESS, DataMigration
+from oned.model.calls.data_migrations import DECLARED, DataMigration
 from oned.model.calls.draft import UPDATED, Draft
 from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.pools import objects
@@ -133,12 +132,5 @@ def _migrate(model: type[PoolObject], draft: Draft, oid: int) -> None:
 
 
 def _is_visited(call: Call, found: PoolObject) -> bool:
-    """Return True if the migration has passed the object, or has ended.
-
-    The read is tracked, so that no call can make an object depend on a former default just after
-    a pending batch has found that it needs none.
-    """
-    if not call.has(Level.SAFE_DEFAULTS):
-        return False
-    progress = PROGRESS.get(call.reader, _migration(type(found)))
-    return progress is None or found.oid <= json.loads(progress.last_key or "-1")
+    """Return True if the migration has passed the object, or has ended."""
+    return DECLARED[_migration(type(found))].has_visited(call, found.oid)

@@ -129,7 +129,7 @@ def set_owner[T: PoolObject](
         target.gname = group.name
     if user or group:
         resource.quota(call, target.uid, oid)(target)
-    used = {**resource.usage(target)}
+    used = {**resource.usage(call, target)}
     for metric, amount in resource.usage_in_rows(draft, target).items():
         used[metric] = used.get(metric, 0) + amount
     usage.move(draft, used, old=old, new=(target.uid, target.gid))

@@ -54,7 +54,7 @@ def _no_quota(_call: Call, _uid: int, _oid: int) -> Callable[[PoolObject], None]
     return lambda _found: None
 
 
-def _no_usage(_found: PoolObject) -> Usage:
+def _no_usage(_call: Call, _found: PoolObject) -> Usage:
     """Return an empty quota usage. This is the default of ``Resource.usage``."""
     return {}
 
@@ -182,7 +182,7 @@ class Resource[T: PoolObject]:
     normalize_template: Callable[[T], None] = _unchanged
     after_update: Callable[[Call, T, Template], None] = _no_action
     quota: Callable[[Call, int, int], Callable[[T], None]] = _no_quota
-    usage: Callable[[T], Usage] = _no_usage
+    usage: Callable[[Call, T], Usage] = _no_usage
     usage_in_rows: Callable[[Draft, T], Usage] = lambda _draft, _found: {}
     show: Callable[[Call, int, str], str] = _as_stored
     show_all: Callable[[Call, list[int], list[str]], list[str]] | None = None

@@ -374,5 +374,5 @@ RESOURCE: Resource[Image] = Resource(
         {"VMS": ObjectType.VM, "CLONES": ObjectType.IMAGE, "APP_CLONES": ObjectType.MARKETPLACEAPP}
     ),
     quota=at_most(64 << 10),
-    usage=Image.usage,
+    usage=lambda _call, image: image.usage(),
 )

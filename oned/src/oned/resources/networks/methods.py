@@ -113,7 +113,7 @@ RESOURCE: Resource[Network] = Resource(
     schema=attributes.NETWORK,
     before_update=_complete,
     quota=partial(footprint.limit, Network.KIND),
-    usage=reservations.quota_usage,
+    usage=lambda _call, network: reservations.quota_usage(network),
     show=views.in_list,
     show_all=views.all_in_list,
 )

@@ -142,7 +142,7 @@ RESOURCE: Resource[VirtualRouter] = Resource(
     schema=SCHEMA,
     before_update=_keep_own,
     quota=_validator,
-    usage=lambda router: interfaces.quota_usage(router.nics),
+    usage=lambda _call, router: interfaces.quota_usage(router.nics),
     usage_in_rows=lambda draft, router: gateway_rows.quota_usage(
         draft.find(FORWARDS, router_id=router.oid)
     ),

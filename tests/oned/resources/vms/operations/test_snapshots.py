@@ -67,7 +67,10 @@ class Disks(Zone):
 
     def used(self):
         """Return alice's megabytes in the system datastore, and in the image datastore."""
-        paths = "VM_QUOTA/VM[1]/SYSTEM_DISK_SIZE_USED", "DATASTORE_QUOTA/*/SIZE_USED"
+        paths = (
+            "VM_QUOTA/VM[1]/SYSTEM_DISK_SIZE_USED",
+            "DATASTORE_QUOTA/*[IMAGES_USED > 0]/SIZE_USED",
+        )
         return tuple(sum(map(int, self.shown(path, "user", 2))) for path in paths)
 
     def prepare_for(self, method):

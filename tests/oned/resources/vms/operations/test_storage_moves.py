@@ -98,13 +98,19 @@ def test_a_failed_move_changes_nothing(zone, old, new):
     assert vm_of(zone).spec.to_xml() == before
 
 
+def usage_of(zone, datastore):
+    """Return the VM's usage in its system datastore, which must be this one, and all the rest."""
+    usage = dict(demand.usage(new_call(zone.known, ONEADMIN), vm_of(zone)))
+    return usage.pop(("DATASTORE", str(datastore), "SIZE")), usage
+
+
 @pytest.mark.parametrize(
     ("old", "new", "kinds"),
     [(LOCAL, SHARED, [None, None, None]), (SHARED, LOCAL, [None, "thin", "link"])],
 )
 def test_each_disk_keeps_its_form(zone, old, new, kinds):
     deploy_on_shared_images(zone, old)
-    usage = demand.usage(vm_of(zone))
+    usage = usage_of(zone, old)
     for host, datastore in ((B, new), (C, new), (A, old)):
         is_copied = datastore == LOCAL or vm_of(zone).current_history.ds_id != datastore
         migrate(zone, host, datastore, live=True)
@@ -115,7 +121,7 @@ def test_each_disk_keeps_its_form(zone, old, new, kinds):
         mirrored = [disk.get("kind") for disk in work(zone, send)["mirrors"].values()]
         assert mirrored == [kind for kind in kinds if kind != "link" and is_copied]
         zone.run()
-        assert demand.usage(vm_of(zone)) == usage
+        assert usage_of(zone, datastore) == usage
         mode = vm_of(zone).spec.vectors("DISK")[1]["TM_MAD_SYSTEM"]
         assert (mode == "shared") == (datastore == SHARED)
 

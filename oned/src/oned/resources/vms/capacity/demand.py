@@ -7,13 +7,16 @@ from decimal import Decimal
 from math import ceil
 from typing import NamedTuple
 
+from oned.model.calls.call import Call
+from oned.model.calls.data_migrations import DataMigration
 from oned.model.calls.draft import Draft
 from oned.model.common.usage import Usage, charge, refund
+from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Capacity
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.model import Vm, cached_by_spec
-from oned.resources.vms.storage import volumes
+from oned.resources.vms.storage import stored_files, volumes
 from oned.resources.vms.storage.disks import total_mb
 from oned.template import Template
 
@@ -31,6 +34,7 @@ class _Standing(NamedTuple):
     exists: bool
     is_running: bool
     clusters: tuple[str, ...]
+    datastore: int | None
 
 
 @cached_by_spec
@@ -45,20 +49,66 @@ def _hundredths(spec: Template) -> int:
     return ceil(Decimal(spec.get("CPU")) * 100)
 
 
-def usage(vm: Vm) -> Usage:
+def usage(call: Call, vm: Vm) -> Usage:
     """Return the amounts that a VM counts for in the quotas of its user and its group."""
-    return _usage(_standing(vm), vm.spec)
+    standing = _standing(vm)
+    return _in_force(call, vm, _usage(standing, vm.spec), standing)
+
+
+def system_size(spec: Template) -> int:
+    """Return the MB that a VM's disks and system snapshots count for in its system datastore."""
+    snapshots = sum(int(snapshot["SYSTEM_DISK_SIZE"]) for snapshot in spec.vectors("SNAPSHOT"))
+    return volumes.system_mb(spec.vectors("DISK")) + snapshots
+
+
+def in_datastore(spec: Template, datastore: int | None) -> Usage:
+    """Return a VM's usage in the quotas of a system datastore; none for None."""
+    if datastore is None or not (size := system_size(spec)):
+        return {}
+    return {_size_of(datastore): size}
+
+
+def _size_of(datastore: int) -> tuple[str, str, str]:
+    return "DATASTORE", str(datastore), "SIZE"
+
+
+def _in_force(call: Call, vm: Vm, amounts: Usage, *standings: _Standing) -> Usage:
+    """Return ``amounts``, but without the system datastores if the VM is not yet counted there."""
+    keys = {_size_of(it.datastore) for it in standings if it.datastore is not None}
+    if not any(map(amounts.get, keys)) or counts_in_datastore(call, vm):
+        return amounts
+    return {key: amount for key, amount in amounts.items() if key not in keys}
+
+
+def counts_in_datastore(call: Call, vm: Vm) -> bool:
+    """Return True if the VM counts for the quotas of its system datastore."""
+    return _IN_DATASTORES.has_visited(call, vm.oid)
+
+
+def _count_in_datastore(draft: Draft, oid: int) -> None:
+    """Add a VM of a lower zone level to the quotas of its system datastore."""
+    vm = Vm.load(draft.call.reader, oid)
+    if vm and (standing := _standing(vm)).exists:
+        charge(draft, vm.uid, vm.gid, in_datastore(vm.spec, standing.datastore), check=False)
+
+
+_IN_DATASTORES = DataMigration(
+    "system-datastore-quotas", Vm.KIND.rows, _count_in_datastore, Level.SAFE_DEFAULTS
+)
 
 
 def _standing(vm: Vm) -> _Standing:
     """Return the parts of a VM's state that decide its quota usage.
 
     They are whether it exists (has not ended), whether it counts as running, and the keys of the
-    quotas that apply: "" for the zone-wide one, and its cluster's ID while it is on a host.
+    quotas that apply: "" for the zone-wide one, and its cluster's ID while it is on a host. The
+    system datastore counts for as long as the VM has disks, also while it is undeployed.
     """
     state = vm.lifecycle_state
     clusters = ("", str(vm.current_history.cid)) if state.is_on_host else ("",)
-    return _Standing(state.exists, state.counts_as_running, clusters)
+    has_disks = state.is_on_host or stored_files.is_stored(vm)
+    datastore = vm.current_history.ds_id if has_disks else None
+    return _Standing(state.exists, state.counts_as_running, clusters, datastore)
 
 
 def _usage(standing: _Standing, spec: Template) -> Usage:
@@ -77,9 +127,7 @@ def _usage(standing: _Standing, spec: Template) -> Usage:
         )
     if standing.is_running:
         amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
-    amounts["SYSTEM_DISK_SIZE"] = volumes.system_mb(disks) + sum(
-        int(snapshot["SYSTEM_DISK_SIZE"]) for snapshot in spec.vectors("SNAPSHOT")
-    )
+    amounts["SYSTEM_DISK_SIZE"] = system_size(spec)
     references = Counter(
         (section, vector[f"{section}_ID"], metric)
         for device, section, metric in _REFERENCES
@@ -91,6 +139,7 @@ def _usage(standing: _Standing, spec: Template) -> Usage:
     vm_usage = {
         ("VM", key, name): amount for key in standing.clusters for name, amount in amounts.items()
     }
+    references.update(in_datastore(spec, standing.datastore))
     return {**vm_usage, **references}
 
 
@@ -106,15 +155,11 @@ def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
     if _standing(vm) == standing and vm.spec.to_xml() == spec.to_xml():
         return  # as after most steps of an operation
     before = _usage(standing, spec)
-    after = usage(vm)
+    now = _standing(vm)
+    after = _usage(now, vm.spec)
     difference = {key: after.get(key, 0) - before.get(key, 0) for key in {**before, **after}}
-    charge(
-        draft,
-        vm.uid,
-        vm.gid,
-        {key: amount for key, amount in difference.items() if amount},
-        check=check,
-    )
+    changed = {key: amount for key, amount in difference.items() if amount}
+    charge(draft, vm.uid, vm.gid, _in_force(draft.call, vm, changed, standing, now), check=check)
 
 
 def check_running_quota(draft: Draft, vm: Vm) -> None:
@@ -122,18 +167,30 @@ def check_running_quota(draft: Draft, vm: Vm) -> None:
 
     The VM's usage must already have been charged. A successful check changes no usage.
     """
-    taken = {key: amount for key, amount in usage(vm).items() if key[2].startswith("RUNNING_")}
+    amounts = _usage(_standing(vm), vm.spec)
+    taken = {key: amount for key, amount in amounts.items() if key[2].startswith("RUNNING_")}
     refund(draft, vm.uid, vm.gid, taken)
     charge(draft, vm.uid, vm.gid, taken)
 
 
-def check_cluster_quota(draft: Draft, vm: Vm, cluster_id: int) -> None:
-    """Raise ``Failure`` if moving the VM to ``cluster_id`` would exceed a quota of its user or
-    group.
+@contextmanager
+def counted_at(
+    draft: Draft, vm: Vm, cluster: int, datastore: int, *, check: bool
+) -> Iterator[None]:
+    """Within the block, count a VM in another cluster and system datastore.
+
+    With ``check``, raise ``Failure`` if that exceeds a quota of its user or group.
     """
     record = vm.current_history
-    current_cluster = vm.current_history.cid
-    with recounted(draft, vm, check=True):
-        record.cid = cluster_id
+    current = record.cid, record.ds_id
+    with recounted(draft, vm, check=check):
+        record.cid, record.ds_id = cluster, datastore
+    yield
     with recounted(draft, vm, check=False):
-        record.cid = current_cluster
+        record.cid, record.ds_id = current
+
+
+def check_move(draft: Draft, vm: Vm, cluster: int, datastore: int) -> None:
+    """Raise ``Failure`` if the VM would exceed a quota in this cluster or system datastore."""
+    with counted_at(draft, vm, cluster, datastore, check=True):
+        pass

@@ -240,7 +240,7 @@ class Run:
         Raises:
             Failure: the host is fenced, has a retired placement of this VM, or lacks the dedicated
                 resources or the port. Any role but home must also fit the quotas for the host's
-                cluster.
+                cluster and the datastore.
         """
         draft = self.draft
         vm = self.vm
@@ -263,7 +263,7 @@ class Run:
         if role is Role.HOME:
             port = vnc_ports.assign(draft, vm, host.oid)
         else:
-            demand.check_cluster_quota(draft, vm, host.cluster_id)
+            demand.check_move(draft, vm, host.cluster_id, datastore.oid)
             port = existing.port if existing else vnc_ports.assign_second(draft, vm, host.oid)
         epoch = draft.new_id(PLACEMENTS.name)
         new = Placement(

@@ -78,6 +78,7 @@ class Request(NamedTuple):
         networks: chooses networks in a cluster, or raises ``NoPlacement``.
         wants_restart: in this cluster, it should restart elsewhere if its host fails.
         mount_refusal: why a host cannot reach a system datastore, or the VM's images.
+        datastore_refusal: why a quota excludes a system datastore.
     """
 
     needs: Capacity
@@ -95,6 +96,7 @@ class Request(NamedTuple):
     networks: Callable[[int], Connections] = lambda _cluster: ()
     wants_restart: Callable[[int], bool] = lambda _cluster: False
     mount_refusal: Callable[[int, int], str] = lambda _host, _datastore: ""
+    datastore_refusal: Callable[[int], str] = lambda _datastore: ""
 
 
 class Placement(NamedTuple):
@@ -261,7 +263,10 @@ def _suitable_datastores(
         "User is not authorized to use any system datastore",
     )
     matching = (store for store in stores if store.meets_requirements)
-    stores = sorted(_some(matching, "No system datastore meets SCHED_DS_REQUIREMENTS"))
+    stores = sorted(
+        store._replace(refusal=store.refusal or request.datastore_refusal(store.oid))
+        for store in _some(matching, "No system datastore meets SCHED_DS_REQUIREMENTS")
+    )
     usable = _some(
         (store for store in stores if not store.refusal),
         "; ".join(store.refusal for store in stores[:_IDS_SHOWN]),

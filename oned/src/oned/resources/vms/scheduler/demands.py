@@ -46,8 +46,8 @@ def build_request(
     datastore. Its console port is tested only if its template named it: any other can change.
 
     ``keeps_memory`` means that the guest moves without a reboot. ``checks_quota`` also tests
-    cluster quotas. ``planned`` has the target hosts of other VMs whose migrations have not begun,
-    by VM ID.
+    the quotas of clusters and datastores. ``planned`` has the target hosts of other VMs whose
+    migrations have not begun, by VM ID.
     """
     moves = vm.lifecycle_state.is_on_host
     may = owners.rights(call, owners.of(call, vm))
@@ -96,6 +96,7 @@ def build_request(
         networks=cache(screening.networks.choose) if screening.networks else lambda _cluster: (),
         wants_restart=partial(policy.wants_restart, call, vm),
         mount_refusal=lambda host, store: _mount_refusal(call, vm, offers.hosts[host], store),
+        datastore_refusal=lambda store: _datastore_refusal(call, vm, store) if checks_quota else "",
     )
 
 
@@ -118,10 +119,24 @@ def _quota_refusal(call: Call, vm: Vm, cluster: int) -> str:
     """Return the error if the VM would exceed a quota for this cluster, or "". Charges nothing."""
     if vm.lifecycle_state.is_on_host and vm.current_history.cid == cluster:
         return ""
-    amounts = demand.usage(vm).items()
+    amounts = demand.usage(call, vm).items()
     added = {
         ("VM", str(cluster), key[2]): amount for key, amount in amounts if key[:2] == ("VM", "")
     }
+    return _refusal_of(call, vm, added)
+
+
+def _datastore_refusal(call: Call, vm: Vm, datastore: int) -> str:
+    """Return the error if the VM would exceed a quota for this system datastore, or ""."""
+    has_disks = vm.lifecycle_state.is_on_host or stored_files.is_stored(vm)
+    if has_disks and vm.current_history.ds_id == datastore:
+        return ""
+    is_counted = demand.counts_in_datastore(call, vm)
+    return _refusal_of(call, vm, demand.in_datastore(vm.spec, datastore)) if is_counted else ""
+
+
+def _refusal_of(call: Call, vm: Vm, added: usage.Usage) -> str:
+    """Return the error if ``added`` would exceed a quota of the VM's user or group, or ""."""
     try:
         usage.charge(Draft(call), vm.uid, vm.gid, added)
     except Failure as failure:

@@ -110,6 +110,6 @@ def _check(call: Call, edited: PoolObject) -> None:
     if taken not in (None, edited.oid):
         raise action_error(f"NAME is already taken by {kind.taken_by} {taken}")
     if isinstance(edited, Vm):
-        demand.usage(edited)  # Every operation reads these values.
+        demand.usage(call, edited)  # Every operation reads these values.
     if isinstance(edited, Zone) and edited.servers != call.load(Zone, edited.oid).servers:
         raise action_error("Change the servers of a zone with onezone server-add and server-del")

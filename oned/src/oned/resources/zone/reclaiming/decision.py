@@ -116,7 +116,7 @@ def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
     if stored is None or not stored.lifecycle_state.exists:
         return None if has_ended else stored
     vm = draft.edit(Vm, oid)
-    usage.refund(draft, vm.uid, vm.gid, demand.usage(vm))
+    usage.refund(draft, vm.uid, vm.gid, demand.usage(draft.call, vm))
     with store.editing(draft, vm) as run:
         if run.open:
             engine.abandon_interrupted(run)

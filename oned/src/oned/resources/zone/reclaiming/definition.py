@@ -57,7 +57,7 @@ def book(intake: Intake, former: Vm | None) -> None:
     chains.relink(draft, vm)
     if job.name and job.oid != vm.backups.job:
         intake.note(f'it is no longer in backup job "{job.name}": add it again')
-    usage.charge(draft, vm.uid, vm.gid, demand.usage(vm), check=False)
+    usage.charge(draft, vm.uid, vm.gid, demand.usage(draft.call, vm), check=False)
     draft.reinstate(vm)
     _follow_owner(intake, former)
     _schedule(intake, keeps_owner=keeps_owner)  # Afterwards, because they have followed already.

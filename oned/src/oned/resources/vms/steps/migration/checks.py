@@ -1,7 +1,7 @@
 """Refuses migrations that cannot succeed."""
 
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -13,6 +13,7 @@ from oned.resources.vms import software
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
 from oned.resources.vms.lifecycle import deployment
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
 from oned.resources.vms.machine import architectures
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration.tables import ROUTES
@@ -43,6 +44,8 @@ def check_target(
             f"VM is already running on host [{record.hid}] and datastore [{record.ds_id}]",
             attribute="HOST_ID",
         )
+    if datastore.oid != record.ds_id and not datastore.is_enabled:
+        raise action_error(f"Datastore [{datastore.oid}] is disabled", attribute="DATASTORE_ID")
     architectures.check(vm, host)
     if host.oid != record.hid:
         has_memory = keeps_memory or stored_files.may_have_checkpoint(vm)
@@ -92,29 +95,23 @@ def check_capacity(vm: Vm, host: Host, datastore: Datastore) -> None:
 
 
 @contextmanager
-def counting_arrivals(draft: Draft, vm: Vm, new_cluster: int) -> Iterator[None]:
-    """Within the block, count the VMs migrating to ``new_cluster`` in that cluster's quotas.
+def counting_arrivals(draft: Draft, vm: Vm, host: Host, datastore: Datastore) -> Iterator[None]:
+    """Within the block, count the migrating VMs of ``vm``'s user or group at their targets.
 
-    Only VMs with the same user or group as ``vm`` are counted. Does nothing for -1.
+    Does nothing if ``vm`` keeps its cluster and datastore.
     """
-
-    def count_in(other: Vm, cluster: int) -> None:
-        """Set a VM's cluster, and move its quota usage there without checking limits."""
-        with demand.recounted(draft, other, check=False):
-            other.current_history.cid = cluster
-
-    routes = draft.find(ROUTES, new_cluster=new_cluster) if new_cluster >= 0 else []
-    migrating = (draft.call.load(Vm, route.vm) for route in routes)
-    arriving = [
-        (migrant, migrant.current_history.cid)
-        for migrant in migrating
-        if migrant.uid == vm.uid or migrant.gid == vm.gid
-    ]
-    for other, _ in arriving:
-        count_in(other, new_cluster)
-    yield
-    for other, cluster in arriving:
-        count_in(other, cluster)
+    record = vm.current_history
+    stays = (host.cluster_id, datastore.oid) == (record.cid, record.ds_id)
+    with ExitStack() as stack:
+        for route in () if stays else draft.find(ROUTES):
+            other = draft.call.load(Vm, route.vm)
+            for target in PLACEMENTS.find(draft.call.reader, vm=route.vm):
+                place = target.cluster_id, target.ds_id
+                is_rival = other.uid == vm.uid or other.gid == vm.gid
+                is_same = host.cluster_id == place[0] or datastore.oid == place[1]
+                if target.role == Role.TARGET and is_rival and is_same:
+                    stack.enter_context(demand.counted_at(draft, other, *place, check=False))
+        yield
 
 
 def _ids(ids: Iterable[int]) -> str:

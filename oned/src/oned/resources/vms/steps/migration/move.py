@@ -73,7 +73,7 @@ class Move(Operation):
         self.check(call, vm, host, datastore, keeps_memory=keeps_memory)
         moves.reserve_space(run.draft, vm, datastore)
         new_cluster = -1 if host.cluster_id == vm.current_history.cid else host.cluster_id
-        with checks.counting_arrivals(run.draft, vm, new_cluster):
+        with checks.counting_arrivals(run.draft, vm, host, datastore):
             run.place(Role.TARGET, host, datastore, keeps_memory=keeps_memory)
         run.draft.put(ROUTES, Route(vm.oid, vm.current_history.hid, host.oid, new_cluster))
         run.log("I", f"Migrating to host {host.name}, datastore {datastore.name}")
