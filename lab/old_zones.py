@@ -9,6 +9,7 @@ from oned.model.access import rules
 from oned.model.tables import attributes, counters, levels
 from oned.model.tables.entry import Change, Statement
 from oned.model.tables.row_changes import subject
+from oned.model.tables.table import DECLARED
 from oned.resources.accounts.acls import FIRST_RULES
 
 
@@ -32,5 +33,8 @@ def _level_of(statement: Statement) -> int:
     if is_later_rule or is_update:
         return Level.VMS
     if row.table == counters.ROWS.name:
+        counted = DECLARED.get(str(key))
+        if counted and counted.level > levels.FLOOR:
+            return counted.level
         return TABLE_LEVELS.get(str(key), levels.FIRST)
     return TABLE_LEVELS.get(row.table, levels.FLOOR)
