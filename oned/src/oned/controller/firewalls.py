@@ -25,7 +25,7 @@ from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts import outlines
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement, peers
-from oned.resources.secgroups.compiled import Compiled, Compiler, Key, gateway_mark, served_key
+from oned.resources.secgroups.compiled import Compiled, Compiler, Key, gateway_address, served_key
 from oned.resources.secgroups.enforcement import Wanted
 from oned.resources.secgroups.model import (
     GENERATIONS,
@@ -138,7 +138,7 @@ class Firewalls:
         oid = int(change.key or 0)
         self._forget((change.table, oid))
         if change.table == _NETWORKS:
-            had, has = (gateway_mark(str(row.get("body"))) for row in (before, after))
+            had, has = (gateway_address(str(row.get("body", ""))) for row in (before, after))
             if had != has:
                 self._forget(served_key(oid))
 

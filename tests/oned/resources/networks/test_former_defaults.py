@@ -13,7 +13,6 @@ from oned.resources.networks.spoofing import SPOOFING
 from oned.resources.problems import guests
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nic_links
-from oned.storage import bootstrap
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.network_zone import NIC, Networks, parse
 
@@ -24,7 +23,7 @@ END = 'FORMER_DEFAULTS=""'
 
 class Upgraded(Networks):
     def raise_level(self):
-        self.write(bootstrap.raised(self, Level.SAFE_DEFAULTS).statements)
+        self.raise_again(Level.SAFE_DEFAULTS)
 
     def kept(self, oid=1):
         return "".join(self.shown("TEMPLATE/FORMER_DEFAULTS", "vn", oid))

@@ -9,7 +9,6 @@ from oned.model.tables import levels
 from oned.model.tables.levels import Level
 from oned.resources.checks import needs
 from oned.resources.networks import Network, guest_settings
-from oned.storage import bootstrap
 from tests.oned.resources.support.network_zone import NIC, Networks, parse
 
 VXLAN = "VN_MAD=vxlan PHYDEV=eth0 VLAN_ID=7"
@@ -112,7 +111,7 @@ def test_an_upgrade_changes_no_guest_and_then_its_inherited_settings_follow(zone
     zone.add(f"{VXLAN} DNS=10.0.0.53 METRIC=1 SEARCH_DOMAIN=a.test")
     zone.start("NIC=[NETWORK_ID=1, METRIC=7]")
     assert not zone.shown("TEMPLATE/NIC/INHERITED_SETTINGS")
-    zone.write(bootstrap.raised(zone, Level.SAFE_DEFAULTS).statements)
+    zone.raise_again(Level.SAFE_DEFAULTS)
     zone.migrate()
     assert not zone.boot_again().get("ETH0_MTU")
     zone.settle("DNS=10.0.0.54 METRIC=2 SEARCH_DOMAIN=b.test")

@@ -11,7 +11,6 @@ from oned.model.tables.levels import Level
 from oned.resources.networks import updates
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Compiler
-from oned.storage import bootstrap
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN
 from tests.oned.resources.support.network_zone import NIC, Networks, parse
 from tests.oned.resources.support.storage_zone import BOB
@@ -51,7 +50,7 @@ class Grouped(Networks):
         self.finish()
 
     def upgrade(self):
-        self.write(bootstrap.raised(self, Level.SAFE_DEFAULTS).statements)
+        self.raise_again(Level.SAFE_DEFAULTS)
         self.migrate()
 
     def kept(self, noun, oid):

@@ -8,7 +8,6 @@ from oned.model.calls.failures import Failure
 from oned.model.tables import levels
 from oned.model.tables.levels import Level
 from oned.resources.networks import Network
-from oned.storage import bootstrap
 from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.network_zone import NIC, Networks, parse
 from tests.oned.resources.support.storage_zone import BOB
@@ -106,7 +105,7 @@ def test_a_stored_network_closes_at_once_and_keeps_its_nics(zone):
     with zone.draft() as draft:
         draft.edit(Network, 1).uid = ALICE.uid
     assert not zone.admits_bob()
-    zone.write(bootstrap.raised(zone, Level.SAFE_DEFAULTS).statements)
+    zone.raise_again(Level.SAFE_DEFAULTS)
     zone.migrate()
     assert not zone.admits_bob()
     zone.admin("vm.deploy", 0, 0, False, -1, "")

@@ -16,8 +16,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.observed import Observed
-from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, all_methods
-from oned.storage.bootstrap import bootstrap_change
+from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, TABLES, all_methods
+from oned.storage.bootstrap import bootstrap_change, raised
 from proof.sim.disk import empty_content
 
 METHODS = all_methods()
@@ -95,6 +95,13 @@ class Known:
     def raise_level(self) -> None:
         """Raise the zone to the floor, without running its data migrations."""
         self.write(seeds.raised(self, self.config).statements)
+
+    def raise_again(self, level) -> None:
+        """Raise a zone whose level a test has lowered, so that it still has the ID counters."""
+        for table in TABLES:
+            if table.level == level:
+                self.write([("DELETE FROM pool_control WHERE tablename = ?", (table.name,))])
+        self.write(raised(self, level).statements)
 
     def migrate(self) -> None:
         """Run all data migrations to their end."""

@@ -5,7 +5,6 @@ The *weight* of either estimates the firewall entries that it needs on a host.
 
 import hashlib
 import json
-import re
 from collections.abc import Callable, Iterable, MutableMapping
 from dataclasses import dataclass
 from functools import cached_property
@@ -19,14 +18,16 @@ from oned.model.calls.slices import QUERY, Steps
 from oned.model.common import checks
 from oned.model.pools import objects
 from oned.model.pools.objects import Kind
+from oned.model.pools.paths import BodyPath
 from oned.resources.networks.attributes import GATEWAY_SETTINGS
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import IP_KEYS, matching, written
 from oned.resources.secgroups import peers, rules
 from oned.resources.secgroups.model import OWN_GROUP, SecurityGroup
 from oned.resources.secgroups.peers import Peers
-from oned.template import Template, Vector, types
+from oned.template import Template, types
 
+_GATEWAY_ADDRESS = BodyPath(Network.KIND, f"TEMPLATE/{GATEWAY_SETTINGS}/DNS")
 _CHAINS = 4
 """The weight of a group or network without any rules or addresses."""
 _TEXT = 1024
@@ -182,18 +183,16 @@ def served_key(oid: int) -> Key:
     return GATEWAY_SETTINGS, oid
 
 
-def gateway_mark(body: str) -> list[str]:
-    """Return a value that changes when the network with this XML body gains or loses a gateway."""
-    return re.findall(rf"<{GATEWAY_SETTINGS}>.{{0,512}}?</DNS>", body, re.DOTALL)
+def gateway_address(body: str) -> str:
+    """Return the gateway's address, which is the guests' DNS, in a network's XML body, or ""."""
+    return body and _GATEWAY_ADDRESS.text(body)
 
 
 def _served(body: str) -> Served:
-    """Compile a network's XML body to the addresses of its gateway, which is its guests' DNS."""
-    if f"<{GATEWAY_SETTINGS}>" in body:
-        network = Network.parse(body)
-        address = (network.template.vector(GATEWAY_SETTINGS) or Vector()).get("DNS", "")
-        if types.IP4.read(address, None) and (found := matching(network.ranges, {"IP": address})):
-            leased = found[0].range.address(found[0].offset)
+    """Compile a network's XML body to the addresses of its gateway."""
+    if types.IP4.read(address := gateway_address(body), None):
+        for lease in matching(Network.parse(body).ranges, {"IP": address}):
+            leased = lease.range.address(lease.offset)
             ips = [leased[key] for key in IP_KEYS if key in leased]
             return Served(PortGateway(mac=leased["MAC"], ips=ips))
     return Served(None)

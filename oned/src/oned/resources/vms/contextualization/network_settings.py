@@ -1,6 +1,6 @@
 """Keeps the guest settings in a VM's NICs and context equal to those of their networks.
 
-A setting *follows* the network unless the NIC or the context has its own value. A guest reads its
+A setting follows the network unless the NIC or the context has its own value. A guest reads its
 context when it boots, and would rerun its start script on a new CD. So they change between boots.
 """
 
