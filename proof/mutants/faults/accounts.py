@@ -19,7 +19,7 @@ MUTANTS = (
     Mutant(
         "quota-not-checked",
         "A new VM must fit in the quotas of its owner.",
-        (Edit(HOLDINGS, "check=check,", "check=False,"),),
+        (Edit(HOLDINGS, "now), check=check)", "now), check=False)"),),
         runs=CLOUD,
     ),
     Mutant(
