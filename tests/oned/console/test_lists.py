@@ -124,3 +124,23 @@ async def test_no_view_shows_a_tenant_anything_of_another(admin, alice, one):
         shown = json.dumps(await admin.view(view=view, id=2))
         secrets = (user.PASSWORD, user.TEMPLATE["TOKEN_PASSWORD"], token)
         assert ("alice" in shown, [it for it in secrets if it in shown]) == (True, [])
+
+
+async def test_the_next_page_continues_a_kept_selection(feeds, admin, alice, one, monkeypatch):
+    monkeypatch.setattr("oned.console.selection.KEPT_MIN", 1)
+    for name in "cab":
+        await one("vm.allocate", f"NAME={name} CPU=1 MEMORY=1", True)
+    assert await column(admin, "name", view="vms", sort="name") == ["a", "b", "c"]
+    await one("vm.rename", 1, "d")
+    await one("vm.allocate", "NAME=bb CPU=1 MEMORY=1", True)
+    feeds[0].applied([RowChange("vm_pool", oid, None, {}) for oid in (1, 3)])
+    assert await column(admin, "name", view="vms", sort="name") == ["b", "bb", "c", "d"]
+    assert await column(admin, "name", view="vms", search="bb") == ["bb"]
+    assert await column(alice, "name", view="vms", sort="name") == []
+
+
+async def test_users_are_sorted_by_their_vms(admin, alice, one):
+    uid = await one("user.allocate", "bob", "a-long-password", "", [1])
+    for owner in (uid - 1, uid - 1, uid):
+        await one("vm.chown", await one("vm.allocate", "CPU=1 MEMORY=1", True), owner, -1)
+    assert (await column(admin, "vms", view="users", sort="-vms"))[:2] == [2, 1]

@@ -9,13 +9,14 @@ from collections.abc import Callable, Hashable
 from contextlib import ExitStack
 from typing import Any
 
-from cachetools import FIFOCache
+from cachetools import FIFOCache, LRUCache
 
 from oned.console.changed_objects import Journal
 
 IDLE_SECONDS = 600
 """The cache is cleared after this long without use."""
 RESULTS_MAX = 8
+SELECTIONS_MAX = 16
 
 type Column = Callable[[str], Any]
 """Picks a value from an object's stored XML, to search, filter or sort by."""
@@ -25,6 +26,9 @@ class Cache:
     """A cache of column values and computed results, shared by all users.
 
     It checks no permissions: ask only for objects that are in the user's own list.
+
+    Attributes:
+        selections: what ``keep_selection`` has stored most recently.
     """
 
     def __init__(self, journal: Journal) -> None:
@@ -32,6 +36,7 @@ class Cache:
         self._columns: dict[str, dict[Column, dict[int, Any]]] = defaultdict(dict)
         self._seen: dict[str, tuple[Hashable, int]] = {}
         self._results: FIFOCache[Hashable, Any] = FIFOCache(RESULTS_MAX)
+        self.selections: LRUCache[Hashable, Any] = LRUCache(SELECTIONS_MAX)
         self._following = ExitStack()
         self._timer: asyncio.TimerHandle | None = None
 
@@ -66,13 +71,18 @@ class Cache:
         self._restart_idle_timer()
         self._results[key] = result
 
+    def keep_selection(self, key: Hashable, content: object) -> None:
+        """Store a selection's content, and restart the idle timer. The journal stays complete."""
+        self._restart_idle_timer()
+        self.selections[key] = content
+
     def clear(self) -> None:
         """Drop all entries, cancel the idle timer, and stop following the journal."""
         if self._timer:
             self._timer.cancel()
         self._timer = None
         self._following.close()
-        for entries in (self._columns, self._seen, self._results):
+        for entries in (self._columns, self._seen, self._results, self.selections):
             entries.clear()
 
     def _restart_idle_timer(self) -> None:

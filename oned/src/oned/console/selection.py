@@ -1,7 +1,8 @@
 """Keeps a sorted list of the objects in a pool that a user may see and that match a search.
 
 The API's own list method decides what is visible. After one pass over the list's index, only
-objects that have changed are read again. A selection takes 17 bytes for each object.
+objects that have changed are read again, also by the user's next page of that list.
+A selection takes 17 bytes for each object.
 """
 
 import functools
@@ -9,8 +10,9 @@ import re
 from array import array
 from bisect import bisect_left
 from collections.abc import AsyncIterator, Callable, Hashable, Iterator, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, field, replace
-from itertools import batched, compress, islice
+from itertools import batched, compress, islice, starmap
 from typing import Any, NamedTuple
 
 from lxml import etree
@@ -33,6 +35,8 @@ BATCH = 500
 """The most objects that are read before other calls may run."""
 SEARCHED = 2**20
 """The characters of XML that are searched before other calls may run: milliseconds of work."""
+KEPT_MIN = 100
+"""A selection with fewer objects is not worth keeping for the user's next page."""
 
 _DIGITS = re.compile("0*([0-9]+)")
 _LAST = "\U0010ffff"
@@ -102,6 +106,14 @@ class _Found(NamedTuple):
     keys: list[Any]
 
 
+class _Kept(NamedTuple):
+    """An unfiltered selection's content, as of the journal's change number ``seen``."""
+
+    pool: Pool
+    seen: int
+    arrays: tuple[Any, ...]
+
+
 class Selection:
     """One user's view of a pool. Call ``refresh`` before reading it.
 
@@ -136,6 +148,7 @@ class Selection:
         self._order, self._groups = array("i"), bytearray()  # by key, and then by ID
         self._rows: dict[int, dict[str, Any]] = {}
         self._seen = 0
+        self._is_refreshed = False
         self._basis: Hashable = None
         self._joined: Hashable = None
 
@@ -162,6 +175,9 @@ class Selection:
         table = pool.kind.table
         keys = self._sort in pool.row_sorts and joined
         basis = viewer.rights(), chosen.condition, chosen.parameters, keys
+        key = None if self._filters or self._is_refreshed else (pool.method, self._sort, basis)
+        if key and (kept := self._cache.selections.get(key)) and kept.pool == pool:
+            self._resume(kept, basis)
         changed = journal.since(table, self._seen) if basis == self._basis else None
         self._seen, self._basis = journal.latest(table), None  # until the pass is complete
         if changed is None:
@@ -169,9 +185,21 @@ class Selection:
         else:
             await self._read_again(sorted(changed))
         self._basis = basis
+        self._is_refreshed = True
+        if key and len(self._ids) >= KEPT_MIN:
+            self._cache.keep_selection(key, _Kept(pool, self._seen, tuple(map(copy, self._arrays))))
         if joined != self._joined:
             self._joined = joined
             self._rows = {}
+
+    @property
+    def _arrays(self) -> tuple[array[int], list[Any], array[int], bytearray]:
+        return self._ids, self._keys, self._order, self._groups
+
+    def _resume(self, kept: _Kept, basis: Hashable) -> None:
+        """Continue with a copy of what an earlier page has selected."""
+        self._ids, self._keys, self._order, self._groups = map(copy, kept.arrays)  # type: ignore[assignment]
+        self._seen, self._basis = kept.seen, basis
 
     def counts(self) -> dict[str, int]:
         """Return the number of selected objects in each group."""
@@ -311,16 +339,34 @@ class Selection:
         rows: Any = self._reader().rows(sql, parameters)
         return {row[0]: group_of.get(row[1:], "busy") for row in rows}
 
+    async def _candidates(self) -> AsyncIterator[str]:
+        """Yield SQL conditions for the objects that may pass the filters, by ascending ID.
+
+        The first filter is tried on cached values, which is cheaper than a pass over the index.
+        """
+        if not self._filters:
+            yield "1"
+            return
+        everything = Selection(self._viewer, self._cache, self._pool)
+        await everything.refresh()
+        column, is_wanted = self._filters[0]
+        for batch in batched(everything._ids, INDEXED):
+            values = await self._values(column, [*batch])
+            if passing := frozenset(compress(values, starmap(is_wanted, values.items()))):
+                yield f"oid IN ({numbers(passing)})"
+            await pause()
+
     async def _read_all(self) -> None:
         """Rebuild the selection and its sort order from scratch, and drop the cached rows."""
         ids = array("i")
         keys = list[Any]()
         groups = bytearray()
         codes = {name: code for code, name in enumerate(self._pool.groups)}
-        async for matches in self._matching("1"):
-            ids.extend(matches.ids)
-            keys += matches.keys
-            groups.extend(map(codes.__getitem__, matches.groups))
+        async for condition in self._candidates():
+            async for matches in self._matching(condition):
+                ids.extend(matches.ids)
+                keys += matches.keys
+                groups.extend(map(codes.__getitem__, matches.groups))
         ranks = sorted(range(len(ids)), key=keys.__getitem__)
         self._ids = ids
         self._keys = keys

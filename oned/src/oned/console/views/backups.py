@@ -2,12 +2,13 @@
 
 from collections.abc import Callable, Hashable, Iterable
 from functools import cached_property
+from itertools import chain
 
 from oned.console import backup_facts, backup_obstacles, messages, search
 from oned.console.backup_facts import VmFacts
 from oned.console.backup_obstacles import Obstacles
 from oned.console.names import Names
-from oned.console.selection import BATCH, Pool, Selection
+from oned.console.selection import BATCH, KEPT_MIN, Pool, Selection
 from oned.console.views import columns
 from oned.console.views.base import Json, Paced, View, identity
 from oned.console.views.pools import POOLS
@@ -203,23 +204,39 @@ class CoverageView(Paced):
         """Return a value that changes with any VM, image, backup job, user or datastore."""
         return self.viewer.versions(Vm.KIND.table, "image_pool", *JOB_TABLES)
 
-    async def read(self) -> Json:
-        """Return a page of the matching VMs, the most urgent first, and the count of each group."""
-        query = self.query
+    async def _by_age(self) -> dict[str, list[tuple[int, int, str]]]:
+        """Return the time of the last backup, the ID and the group of each VM, sorted, by group.
+
+        The user's pages share the result for up to a minute, while no VM or image changes.
+        """
+        viewer = self.viewer
+        recent_since = viewer.services.now() - self.query.seconds
+        key = "coverage", viewer.rights(), self.query.search, self.query.seconds
+        basis = viewer.versions(Vm.KIND.table, "image_pool"), recent_since // 60
+        if (cached := self.shared.cache.result(key)) and cached[0] == basis:
+            return dict(cached[1])
         await self._vms.refresh()
         images_by_vm = await _read_vms(self, self._vms.ordered(""), backup_facts.image_ids)
         await self._backups.refresh()
         times = await self._backups.values(backup_facts.restore_point)
-        recent_since = self.viewer.services.now() - query.seconds
         groups: dict[str, list[tuple[int, int, str]]] = {name: [] for name in _AGES}
         for position, (oid, images) in enumerate(images_by_vm.items()):
             last, group = _last_backup(images, times, recent_since)
             groups[group].append((last, oid, group))
             if position % BATCH == 0:
                 await pause()
-        matching = [
-            entry for name in _AGES if query.group in ("", name) for entry in sorted(groups[name])
-        ]
+        for entries in groups.values():
+            entries.sort()
+        if len(images_by_vm) >= KEPT_MIN:
+            self.shared.cache.remember(key, (basis, groups))
+        return groups
+
+    async def read(self) -> Json:
+        """Return a page of the matching VMs, the most urgent first, and the count of each group."""
+        query = self.query
+        groups = await self._by_age()
+        wanted = (groups[name] for name in _AGES if query.group in ("", name))
+        matching = [*chain.from_iterable(wanted)]
         call = self.viewer.call()
         obstacles = Obstacles(call)
         jobs: dict[int, Json | None] = {}
