@@ -37,6 +37,9 @@ def test_tenants_stay_apart(cloud: Cloud, zone: Servers) -> None:
     bob = Tenant.create(cloud, zone, "bob", "192.0.2.20")
     check(alice, bob)
     assert tunnels(here) == tunnels(there) == {"eth0.3", "eth0.4"}
+    assert succeeds(alice.first, "grep -qx 1450 /sys/class/net/eth1/mtu")  # from the NIC itself
+    assert succeeds(alice.first, f"ping -c 1 -W 5 -s 4000 {address(alice.second)}")
+    assert cloud.info("host", cloud.host_id(here)).findtext("TEMPLATE/GATEWAYS") == "YES"
 
     # Alice's guests swap hosts, so one bridge is deleted and then created again.
     alice.first.change("migrate", cloud.host_id(there), True)
