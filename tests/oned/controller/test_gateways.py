@@ -272,6 +272,20 @@ def test_a_flush_waits_for_gateways_which_always_have_a_host(leader):
     assert leader.roles() == {hosts[0]: "ACTIVE"}
 
 
+def test_a_flush_does_not_wait_for_an_offline_host(leader):
+    leader.machines[oid := leader.host("STANDBY")].is_up = False
+    leader.zone.call("host.status", oid, 2, False)
+    leader.zone.call("host.flush", oid)
+    assert leader.zone.shown("host", oid, "//MAINTENANCE_STATE") == ["EMPTIED"]
+
+
+def test_a_standby_beside_a_lost_host_is_a_problem(leader):
+    leader.zone.call("host.delete", 3 - sum(leader.roles()))
+    leader.lose(leader.host("ACTIVE"))
+    assert sorted(leader.roles().values()) == ["STANDBY", "UNKNOWN"]
+    assert leader.problems() == [("gateway_standby", False)]
+
+
 def test_a_disabled_host_keeps_a_gateway_only_if_no_other_takes_it(leader):
     first, second = leader.roles()
     for oid in (first, second):

@@ -11,7 +11,7 @@ from oned.model.tables import levels
 from oned.resources.hosts.gateway_placements import PLACEMENTS, Placement
 from oned.resources.secgroups import peers
 from oned.resources.vm_sets.vrouters.gateway_rows import RETIRED
-from oned.resources.vrouters.gateways import forwards, placing
+from oned.resources.vrouters.gateways import forwards, lifecycle, placing
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
 from tests.oned.resources.support.gateway_zone import Zone
 from tests.oned.resources.support.scheduling_zone import parse
@@ -276,6 +276,13 @@ def test_a_network_that_no_gateway_could_serve_is_not_created(zone, extra, error
     with pytest.raises(Failure, match=error):
         zone.network(extra)
     assert zone.public() == ([], 0)
+
+
+def test_a_tenant_has_a_limited_number_of_gateways(served, monkeypatch):
+    monkeypatch.setattr(lifecycle, "OWNED_MAX", 1)
+    with pytest.raises(Failure, match="1 gateways at most"):
+        served.network("GATEWAY_TO=NONE", name="more")
+    assert served.network("GATEWAY_TO=NONE", caller=BOB)
 
 
 def test_a_tenant_has_no_gateway_on_a_shared_bridge(zone):

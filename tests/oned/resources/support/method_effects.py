@@ -61,6 +61,11 @@ _HELD = "count(//LEASE[VM=-1])"
 _SHOWBACK = "vmpool.calculateshowback -1 -1 -1 -1"
 _DISKS, _NICS = "count(TEMPLATE/DISK)", "count(TEMPLATE/NIC)"
 _ACTIVE = "//SNAPSHOT[ACTIVE='YES']/NAME"
+_FORWARDED = (
+    "vn.allocate 'NAME=g VN_MAD=bridge GATEWAY_TO=0 AR=[TYPE=IP4, IP=10.7.0.1, SIZE=9]' -1;"
+    " vm.allocate 'CPU=1 MEMORY=64 NIC=[NETWORK_ID=3]' yes;"
+    " vrouter.addforward 1 'VM_ID=4 PUBLIC_PORT=80'"
+)
 
 CHANGES = [
     ("acl.addrule 100000002 1400000000 4", "acl.info", "ACL[RESOURCE='1400000000']/RIGHTS", "4"),
@@ -175,6 +180,8 @@ CHANGES = [
     ("vrouter.instantiate 0 1 0 '' yes ''", "vrouter.info 0", "count(VMS/ID)", "2"),
     ("vm.deploy 3 1; vrouter.attachnic 0 NIC=[NETWORK_ID=0]", "vm.info 3", _NICS, "2"),
     ("vm.deploy 3 1; vrouter.detachnic 0 0", "vm.info 3", _NICS, "0"),
+    (_FORWARDED, "vrouter.info 1", "//FORWARD/PUBLIC_PORT", "80"),
+    (f"{_FORWARDED}; vrouter.delforward 1 1", "vrouter.info 1", "count(//FORWARD)", "0"),
     ("zone.enable 0 no", "zone.info 0", "STATE", "1"),
 ]
 """Calls, of which the last is the one under test; a read, an XPath in it, and its new value."""
@@ -193,9 +200,6 @@ ELSEWHERE = {
     "api/test_api_zones.py::delserver": "zone.delserver",
     "api/test_api_zones.py::resetserver_is_for_followers": "zone.resetserver",
     "api/test_api_zones.py::raftstatus_of_a_leader": "zone.raftstatus",
-    "resources/networks/test_builtin_gateways.py::a_forward_ends_with_its_vm": (
-        "vrouter.addforward vrouter.delforward"
-    ),
     "api/test_hooks.py::the_log_keeps_the_latest_results": "hook.retry hooklog.info",
     "resources/vms/scheduler/test_cluster_plans.py::balancing_keeps_the_limit": (
         "cluster.optimize cluster.planexecute"

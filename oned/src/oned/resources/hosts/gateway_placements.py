@@ -79,4 +79,6 @@ def state(placements: Iterable[Placement]) -> State:
     roles = {it.duty for it in placements}
     if Role.ACTIVE in roles:
         return State.RUNNING if roles & {Role.STANDBY, Role.STARTING} else State.NO_STANDBY
+    if {Role.STANDBY, Role.UNKNOWN} <= roles:  # The standby still hears a host that is lost.
+        return State.NO_STANDBY
     return State.STARTING if roles & {Role.STANDBY, Role.STARTING} else State.DOWN

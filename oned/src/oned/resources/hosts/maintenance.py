@@ -16,7 +16,7 @@ from oned.model.calls.tasks import Status, Subject
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hosts.gateway_placements import PLACEMENTS, Placement
-from oned.resources.hosts.model import Host
+from oned.resources.hosts.model import OFFLINE, Host
 
 ATTRIBUTE = "MAINTENANCE_STATE"
 """Shows the stage in the host's template."""
@@ -151,8 +151,9 @@ def show(host: Host, row: Maintenance | None) -> None:
 
 
 def gateways(call: Call, host: Host) -> list[Placement]:
-    """Return the gateways that have yet to leave a host. One that is in error is not waited for."""
-    return [] if host.template.get("ERROR") else PLACEMENTS.find(call.reader, host_id=host.oid)
+    """Return the gateways that have yet to leave a host; none if it may never confirm that."""
+    is_out = host.state == OFFLINE or host.template.get("ERROR")
+    return [] if is_out else PLACEMENTS.find(call.reader, host_id=host.oid)
 
 
 def mover(call: Call, row: Maintenance, vm: int) -> Mover:

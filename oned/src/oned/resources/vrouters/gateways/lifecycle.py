@@ -13,6 +13,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, referenced, unauthorized
 from oned.model.common import checks, references, usage
 from oned.model.pools import objects
+from oned.model.tables import rows
 from oned.model.tables.levels import Level
 from oned.resources.hosts.gateway_placements import PLACEMENTS
 from oned.resources.networks import holders, leases, links, ranges, tenancy, updates
@@ -31,6 +32,12 @@ TYPE = "TYPE"
 GATEWAY = "GATEWAY"
 """The TYPE of a new router that hosts are to run."""
 
+OWNED_MAX = 256
+"""The most gateways of a tenant. Each takes memory on two hosts, which no quota counts."""
+
+_OWNED = rows.loose(
+    GATEWAYS.name, "SELECT count(*) FROM vrouter_pool CROSS JOIN gateways USING (oid) WHERE uid = ?"
+)
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 _FLOATING = {"FLOATING_IP": "YES", "FLOATING_ONLY": "YES"}
 
@@ -47,8 +54,8 @@ def is_gateway(call: Call, oid: int) -> bool:
 
 def of_network(draft: Draft, network: Network) -> VirtualRouter | None:
     """Return a network's gateway for editing, or None if it has none."""
-    rows = draft.find(GATEWAYS, network_id=network.oid)
-    return draft.edit(VirtualRouter, rows[0].oid) if rows else None
+    found = draft.find(GATEWAYS, network_id=network.oid)
+    return draft.edit(VirtualRouter, found[0].oid) if found else None
 
 
 def sides(router: VirtualRouter) -> tuple[Vector, Vector | None]:
@@ -105,6 +112,9 @@ def _connect(
     if not (parts := subnets.served(network)):
         raise action_error("A gateway needs an IPv4 address range in its network", attribute="AR")
     _check_exclusive(call, network, parts[0].id)
+    ((count,),) = call.reader.rows(*_OWNED(router.uid))
+    if int(count or 0) >= OWNED_MAX and not call.caller.is_admin:
+        raise unauthorized(call.caller.uid, f"A user has {OWNED_MAX} gateways at most")
     network.template.remove(GATEWAY_SETTINGS)
     address = inside.get("IP") or (network.attribute(parts[0].id, "GATEWAY") if outside else "")
     if address and not ranges.matching(parts, {"IP": address}):
