@@ -248,8 +248,8 @@ def virtual_routers(zone):
         for vm in range(VMS_MAX):
             zone.running(vm)
         zone(f"vrouter.{method}", router, argument)
-    common(zone, "vrouter", router)
     gateway(zone)
+    common(zone, "vrouter", router)
 
 
 def gateway(zone):
