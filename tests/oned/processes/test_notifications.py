@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 from contextlib import ExitStack, suppress
+from datetime import UTC, datetime, timedelta
 from http import HTTPStatus
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from tests.oned.processes.waiting import running, within
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 MINUTE = 60
+DEADLINE = f"{datetime.now(UTC) + timedelta(days=1):%FT%TZ}"
 SILENCE_SECONDS = watch.BEGIN_SECONDS + watch.QUIET_SECONDS + 5
 """Long enough for a second message to arrive, if the first was no end of the matter."""
 
@@ -124,18 +126,18 @@ async def test_a_full_disk(night):
 
 async def test_a_failed_backup_outlasts_a_rolling_restart_and_a_flush(night):
     zone = night.zone
-    await night.call("zone.reportbackup", 0, int(time.time()) + 86400, True)
+    await night.call("zone.reportbackup", 0, DEADLINE, True)
     await night.one("backup of the zone has failed")
-    hosts = [await night.call("host.allocate", name, "dummy", "dummy", -1) for name in "ab"]
-    await night.call("vm.deploy", await night.call("vm.allocate", "CPU=1 MEMORY=64", True), 0)
+    hosts = [await night.call("host.allocate", f"h{it}", "dummy", "dummy", -1) for it in "ab"]
+    await night.call("vm.allocate", "CPU=1 MEMORY=64", False)
     for name in zone.names:
         await zone.stop(name)
         await asyncio.sleep(SILENCE_SECONDS if name == zone.names[0] else 1)
         await zone.start(name)
         assert await zone.is_whole(MINUTE)
-    await night.call("host.flush", hosts[0])
+    await night.call("host.flush", hosts["<HID>1<" in await night.call("vm.info", 0)])
     await night.none()
-    await night.call("zone.reportbackup", 0, int(time.time()) + 86400, False)
+    await night.call("zone.reportbackup", 0, DEADLINE, False)
     await night.one("Ended: The scheduled backup")
 
 
@@ -166,7 +168,7 @@ async def test_a_dead_receiver_is_a_problem_and_delays_no_other(night):
         hook.status = HTTPStatus.GONE
         code, text = await night.notify("test", "chat")
         assert (code, "HTTP status 410" in text) == (255, True), text
-        await night.call("zone.reportbackup", 0, int(time.time()) + 86400, True)
+        await night.call("zone.reportbackup", 0, DEADLINE, True)
         await wait_for_mails(3)
         assert "backup" in mails[1].title
         assert "The receiver chat gets no messages: it answered with the HTTP" in mails[2].body

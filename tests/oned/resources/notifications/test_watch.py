@@ -215,7 +215,9 @@ def test_a_new_leader_gets_time_to_find_what_only_a_leader_sees(zone):
     zone.problems["s0"], zone.leader = [], "s1"
     assert zone.run(70) == []
     zone.problems["s1"] = [BACKUP]
-    assert zone.run(200) == []
+    assert zone.run(20) == []
+    zone.problems["s1"] = []
+    assert zone.one(25).tone == "success"
 
 
 def test_an_hour_of_ordinary_work_gives_no_message(zone):
@@ -241,6 +243,17 @@ def test_an_hour_of_ordinary_work_gives_no_message(zone):
         zone.dead_hosts = []
         zone.run(90)
     assert (zone.now > 3600, zone.sent) == (True, [])
+
+
+def test_a_receiver_is_not_told_of_its_own_failure(zone):
+    zone.ledger = Ledger(error="it refused the connection")
+    zone.report(problems.RECEIVER.concern("The receiver gets no messages"))
+    assert zone.run(100) == []
+    zone.ledger = Ledger()
+    zone.run(3)
+    zone.report()
+    zone.run(60)
+    assert zone.sent == []
 
 
 def test_a_stopped_server_that_stays_away_is_reported(zone):

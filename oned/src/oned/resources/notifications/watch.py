@@ -58,17 +58,18 @@ class _Sighting:
         last: when it was last listed.
         counted_at: the same, but not while an excused server causes it.
         seconds: for how long it has counted.
+        returns: how often it has returned meanwhile, after a short gap.
     """
 
     entry: Entry
     last: float
     counted_at: float = -inf
     seconds: float = 0.0
+    returns: int = 0
 
     def counts(self, now: float) -> bool:
         """Return True if it counts now, or keeps returning faster than a message is gathered."""
-        is_lasting = self.seconds > BEGIN_SECONDS + GATHER_SECONDS
-        return now - self.counted_at <= (END_SECONDS if is_lasting else 0)
+        return now - self.counted_at <= (END_SECONDS if self.returns > FREE_REPEATS else 0)
 
 
 class _Change(NamedTuple):
@@ -132,13 +133,16 @@ class Watch:
         """
         if not leads or now - self._now > END_SECONDS:
             self._leads_since = now
-        elapsed, self._now = min(now - self._now, _TICK_SECONDS_MAX), now
+        before, self._now = self._now, now
+        elapsed = min(now - before, _TICK_SECONDS_MAX)
         away = self._note_servers(zone)
         is_planned = bool(away) and all(map(self.is_excused, away))
         for entry in _entries(zone, objects):
             sighting = self._sightings.setdefault(entry.key, _Sighting(entry, now))
             if now - sighting.counted_at > GAP_SECONDS:
-                sighting.seconds = 0.0
+                sighting.seconds, sighting.returns = 0.0, 0
+            elif sighting.last < before:
+                sighting.returns += 1
             sighting.entry, sighting.last = entry, now
             if not (
                 (entry.server in away and self.is_excused(entry.server))
@@ -223,7 +227,8 @@ class Watch:
             gone = self._now - max(since, self._leads_since)
             declared = problems.ALL.get(told.name)
             ripe_in = END_SECONDS + (declared.after_seconds if declared else 0) - gone
-            if witness and not told.server:
+            has_seen = sighting is not None and sighting.last > self._leads_since + END_SECONDS
+            if witness and not (told.server or has_seen):
                 ripe_in = max(ripe_in, self._leads_since + NEW_LEADER_SECONDS - self._now)
             pause = _pause(ledger.repeats.get(key, Repeats()).count - FREE_REPEATS)
             yield _Change("ended", key, told, ripe_in, is_repeat=gone < pause)

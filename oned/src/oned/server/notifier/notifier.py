@@ -47,6 +47,7 @@ HEARTBEAT_SECONDS = 60.0
 RETRY_SECONDS = (10.0, 300.0)
 """The first and the longest pause after a failure."""
 FAILURES_LISTED = 2
+CLOSE_SECONDS = 3.0
 
 _log = structlog.get_logger()
 
@@ -57,12 +58,14 @@ class Shared(msgspec.Struct, frozen=True):
     Attributes:
         can_send: it votes, and can decrypt the receivers' URLs.
         is_stopping: it has begun an orderly stop.
+        sending: the IDs of the receivers whose answer it awaits, perhaps as a former leader.
     """
 
     has_leader: bool = False
     can_send: bool = False
     is_stopping: bool = False
     deliveries: tuple[Delivery, ...] = ()
+    sending: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +130,13 @@ class Notifier(Probe[Shared]):
     def facts(self) -> Shared | None:
         if not self._stored.receivers:
             return None
-        return Shared(self._has_leader, self._can_send(), self._is_stopping, self._deliveries.all)
+        return Shared(
+            has_leader=self._has_leader,
+            can_send=self._can_send(),
+            is_stopping=self._is_stopping,
+            deliveries=self._deliveries.all,
+            sending=tuple(each.id for each in self._stored.receivers if each.id in self._tasks),
+        )
 
     def hear(self, peer: str, facts: Shared) -> None:
         self._deliveries.add(facts.deliveries)
@@ -170,7 +179,13 @@ class Notifier(Probe[Shared]):
             self.share_now()
 
     async def close(self) -> None:
-        """Cancel what is being sent."""
+        """Give what is being sent a moment to arrive, so that no server repeats it."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(CLOSE_SECONDS):
+                if sends := [*filter(None, map(self._tasks.get, self._stored.ledgers))]:
+                    await asyncio.wait(sends)
+                if not self._deliveries.is_saved:
+                    await self._deliveries.save()
         await self._tasks.stop()
 
     def _refresh(self) -> None:
@@ -239,7 +254,10 @@ class Notifier(Probe[Shared]):
         if not receiver.is_heartbeat:
             news = self._watch.plan(receiver.id, ledger, self._node.sources.wall(), leads=leads)
         is_due = news is not None or (leads and (receiver.is_heartbeat or has_gap))
-        if not is_due or receiver.id in self._tasks or self._now() < attempts.next_at:
+        is_under_way = receiver.id in self._tasks or any(
+            receiver.id in peer.sending for peer in self._peers.values()
+        )
+        if not is_due or is_under_way or self._now() < attempts.next_at:
             return
         message = None
         if not receiver.is_heartbeat:
