@@ -14,7 +14,7 @@ from tests.console import scenery, words
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
-_OBJECTS_OF_FORMS = {"vn": "networks", "cost": "vms", "zone": "hosts"}
+_OBJECTS_OF_FORMS = {"vn": "networks", "zone": "hosts"}
 """Where a form's name does not begin with the singular of its objects' path."""
 
 _OPEN_FORM = "(target) => import('./forms.js').then((it) => void it.openForm(target))"

@@ -114,16 +114,17 @@ def test_a_tenant_sees_their_own_cost_and_changes_their_password(demo, visit):
     settle(lambda: "<LCM_STATE>3<" not in demo.call("vm.info", billed))
     time.sleep(1)  # Bills count whole seconds.
     tenant = visit(demo.url, dana)
-    tenant.go("cost", "No month has been calculated yet")
-    admin.go("cost", "No month has been calculated yet")
-    admin.fill_in("Calculate")
-    admin.sees(f"priced#{vm}")
-    tenant.sees("This is a part of the month")
+    tenant.go("cost", "This is a part of the month")
+    admin.go("cost", f"priced#{vm}")
+    total = tenant.page.locator("td[data-label=Total]").inner_text()
     (bill,) = ET.fromstring(demo.call("vmpool.showback", -2, -1, -1, -1, -1, session=dana))
-    total = f"{float(bill.findtext('TOTAL_COST')):.2f}"
-    expect(tenant.page.locator("td[data-label=Total]")).to_have_text([total])
+    assert 0 < float(total) <= float(bill.findtext("TOTAL_COST"))
     tenant.sees(f"Total{total}1 bill")
-    assert total != "0.00"
+    tenant.page.get_by_role("button", name="By user").click()
+    tenant.sees("1 user")
+    with tenant.page.expect_download() as download:
+        tenant.page.get_by_role("link", name="Download CSV").click()
+    assert ",user,2,dana," in download.value.path().read_text()
 
     tenant.go("account", "dana")
     new = {

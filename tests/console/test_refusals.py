@@ -43,7 +43,6 @@ BAD = [
     (ADMIN, "user-password", "PASSWORD", "ab ", "Invalid password", {"REPEATED": "ab "}),
     (ADMIN, "user-quota-datastore", "ID", "x", "ID must be a whole number from 0 up."),
     (ADMIN, "group-create", "NAME", "a" * 129, "Use at most 128 characters."),
-    (ADMIN, "cost-calculate", "MONTH", "5", "Invalid month"),
     (ADMIN, "vn-create", "NAME", "public", "This name is taken by another network"),
     (ADMIN, "vn-create", "BRIDGE", "", "A network that is set up by hand", {"VN_MAD": "dummy"}),
     (ADMIN, "vn-create", "VLAN_ID", "5000", "The ID must be", {"VN_MAD": "802.1Q", "PHYDEV": "e"}),

@@ -38,6 +38,9 @@ _FIXED: dict[kinds.Kind, Rule] = {
         is_ranges=True,
     ),
     types.Number(): Rule(expected='a number, such as "0.5"', pattern=r"\d{1,9}(\.\d{1,12})?"),
+    kinds.OptionalNumber(): Rule(
+        expected='a number, such as "0.5"', pattern=r"(\d{1,9}(\.\d{1,12})?)?"
+    ),
     kinds.Text(): Rule(),
     RANK: Rule(  # A pattern cannot check that the parentheses match.
         expected="arithmetic such as FREE_CPU - RUNNING_VMS",

@@ -43,6 +43,7 @@ WITHOUT_CREDENTIALS = """
     placements vmgroup_members object_references firewall_errors firewall_generations firewall_ports
     host_addresses host_bookings host_boots host_fences host_inventories host_leftovers
     backups_deferred backupjobs_for_all call_receipts
+    price_changes priced_templates usage_spans
     network_first_links object_tasks image_variables image_tpms
     network_sweeps network_updates showback_imported showback_months volume_group_locks
     federation_app_jobs federation_app_progress federation_invitations federation_lost_writes

@@ -6,6 +6,7 @@
 - ``time_zones`` converts between Unix time and the local time of a named zone, and
   ``own_time_zone`` names that of this process
 - ``textfiles`` decodes the files that people write, and ``printable`` escapes text for terminals
+- ``spreadsheets`` keeps users' text in CSV from being read as a formula
 - ``private`` keeps files private to the server's user
 - ``advice`` chooses the wording that fits a pod, a package or a local zone
 """

@@ -58,7 +58,7 @@ _TRANSFER = "one.zone.transferleader"
 _READ_VERBS = frozenset(
     """accounting audit bodies certificate config differences dryrun find firewall fitness ha info
     infoextended infoset level log maintenance migrations monitoring operations orders outcome
-    raftstatus report showback version why""".split()  # noqa: SIM905
+    raftstatus report showback showbacktotals version why""".split()  # noqa: SIM905
 )
 
 

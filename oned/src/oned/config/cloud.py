@@ -117,11 +117,19 @@ class VxlanSettings:
 
 @dataclass(frozen=True, slots=True)
 class CostSettings:
-    """DEFAULT_COST: the hourly prices of a CPU, an MB of memory and an MB of disk."""
+    """DEFAULT_COST: the hourly prices of a CPU, and of an MB of memory or storage.
+
+    Attributes:
+        snapshot: None if a snapshot costs as much as its VM's disks.
+    """
 
     cpu: Decimal = lenient("CPU_COST", types.Number(), Decimal(0))
     memory: Decimal = lenient("MEMORY_COST", types.Number(), Decimal(0))
     disk: Decimal = lenient("DISK_COST", types.Number(), Decimal(0))
+    snapshot: Decimal | None = lenient("SNAPSHOT_COST", kinds.OptionalNumber(), None)
+    stopped_disk: Decimal = lenient("STOPPED_DISK_COST", types.Number(), Decimal(0))
+    image: Decimal = lenient("IMAGE_COST", types.Number(), Decimal(0))
+    backup: Decimal = lenient("BACKUP_COST", types.Number(), Decimal(0))
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,6 +144,7 @@ class UsageSettings:
     )
     default_cost: CostSettings = section("DEFAULT_COST", CostSettings)
     only_running: bool = lenient("SHOWBACK_ONLY_RUNNING", types.BOOLEAN, False)
+    cpu_per_vcpu: Decimal = lenient("SHOWBACK_CPU_PER_VCPU", types.Number(most=1), Decimal(1))
 
     @property
     def expiration_seconds(self) -> tuple[int, int]:

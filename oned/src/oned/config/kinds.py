@@ -7,12 +7,13 @@ sentence "must be …", so that the reader can put file, line and attribute befo
 import ipaddress
 import re
 from dataclasses import dataclass
+from decimal import Decimal
 from fractions import Fraction
 from pathlib import Path
 from typing import Any, ClassVar, Literal, Protocol
 from urllib.parse import urlsplit
 
-from oned.template.types import BOOLEAN, BadValue, Choice, Integer, ListOf, Pattern, bare
+from oned.template.types import BOOLEAN, BadValue, Choice, Integer, ListOf, Number, Pattern, bare
 
 AUTO: Literal["AUTO"] = "AUTO"
 """The SERVER_ID of a server that looks up its ID in the zone by its name."""
@@ -355,3 +356,13 @@ def is_host(text: str) -> bool:
     except ValueError:
         return _HOST_NAME.fullmatch(text) is not None
     return True
+
+
+class OptionalNumber(Number):
+    """A number whose absence, None, differs from 0. That is written as an empty value."""
+
+    def parse(self, text: str) -> Any:
+        return super().parse(text) if text.strip() else None
+
+    def format(self, value: Decimal | None) -> str:
+        return "" if value is None else super().format(value)

@@ -48,6 +48,7 @@ IMPLIED = {
     "EMULATOR": "RAW/DATA",
     "VN_MAD": "OVS_FILTERING",
     "BRIDGE": "BRIDGE_FILTERING",
+    "PHYDEV": "ADDRESS_COST",
     **{f"{it}/SECURITY_GROUPS": f"{it}/INHERITED_SECURITY_GROUPS" for it in ("NIC", "NIC_DEFAULT")},
 }
 """Restricting the key also restricts the value, which OpenNebula's lists do not name."""

@@ -19,6 +19,7 @@ from oned.console.live import Pages
 from oned.console.logins import Logins
 from oned.console.manual import Manual
 from oned.console.viewer import LoggedOut, catch_up
+from oned.console.views import cost
 from oned.console.views.base import Json, Query, Shared, View
 from oned.console.views.operations import LocalOperationsView
 from oned.console.views.zone import ServerView
@@ -64,6 +65,7 @@ class Console:
         self._logins = Logins(api)
         self._pages = Pages(api.services, self._shared)
         self._gets = {"session": self._name_user, "manual": Manual().answer}
+        self._gets["cost.csv"] = self._export_cost
         self._posts: dict[str, Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]] = {
             "session/code": self._logins.take_code,
             "session/enroll": self._logins.offer_factor,
@@ -150,6 +152,15 @@ class Console:
     async def _name_user(self, request: web.BaseRequest) -> web.Response:
         """Respond with the name of the user who is logged in."""
         return json_response({"user": (await self._logins.viewer(request)).caller.uname})
+
+    async def _export_cost(self, request: web.BaseRequest) -> web.Response:
+        """Respond with the bills or totals of a month as a CSV file."""
+        viewer = await self._logins.viewer(request)
+        month, by = request.query.get("month", ""), request.query.get("by", "")
+        name, text = await viewer.charged(cost.export(viewer, self._shared, month, by))
+        headers = {**guards.HEADERS, "Cache-Control": "no-store"}
+        headers["Content-Disposition"] = f'attachment; filename="{name}"'
+        return web.Response(text=text, content_type="text/csv", headers=headers)
 
     async def _describe_form(self, request: web.BaseRequest) -> web.Response:
         """Respond with the posted form's fields and the result of its dry run."""

@@ -18,7 +18,7 @@ Begin with ``controller``, which starts the loops as ``tasks`` in each term. ``s
   ``hook_runner``, ``records``
 - after an import or a restore: ``activator``, ``witnesses``, ``comparer``, ``backup_survey``
 - the zone: ``converter``, ``data_migrations``, ``retention``, ``leap_recorder``, ``markets``,
-  ``metrics``
+  ``price_recorder``, ``metrics``
 """
 
 from oned.controller.controller import FOLLOWED, Controller

@@ -23,6 +23,7 @@ from oned.controller import (
     markets,
     network_updater,
     planner,
+    price_recorder,
     retention,
 )
 from oned.controller.backup_survey import BackupSurveys
@@ -146,6 +147,7 @@ class _Leadership:
         self._data_migrator = DataMigrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._retain = partial(retention.run, changes)
+        self._record_prices = partial(price_recorder.run, changes)
         self._record_leaps = partial(leap_recorder.run, changes)
         self._job_timetable = Timetable(changes, JOB_SCHEDULES, job_schedules.run_due)
         self._backups = BackupQueue(changes)
@@ -201,6 +203,7 @@ class _Leadership:
         self._tasks.start("backups", self._backups.run)
         self._tasks.start("VMs of backup jobs", self._backups.move_vms)
         self._tasks.start("network updates", self._networks.run)
+        self._tasks.start("prices", self._record_prices)
         self._tasks.start("retention", self._retain)
         self._tasks.start("records", self._records.run)
         self._tasks.start("rosters", self.rosters.run)

@@ -22,6 +22,9 @@ _OWNED_ROWS = (
 Closed accounting records are not among them: they outlast a VM that is purged.
 """
 
+_BILLED = (("(0)", VM), ("(1, 2)", "image_pool"), ("(3)", "network_pool"), ("(4)", "vrouter_pool"))
+"""The values of ``usage_spans.kind``, with their pool. An open span is billed until it ends."""
+
 _LISTED = ("UID", "GID", "STATE", "LCM_STATE")
 _NOWHERE = -1
 
@@ -42,6 +45,8 @@ def check(content: Content) -> Iterator[Finding]:
     for table, column in _OWNED_ROWS:
         yield from content.orphans(table, column, VM)
     yield from content.orphans("vm_accounting", "vm", VM, only="etime = 0")
+    for kinds, pool in _BILLED:
+        yield from content.orphans("usage_spans", "oid", pool, f"kind IN {kinds} AND etime = 0")
     yield from content.compare(_VM_GROUPS, _group_members(content))
     if content.has_rows:
         yield from _check_operations(content)

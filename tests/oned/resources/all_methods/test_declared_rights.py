@@ -39,7 +39,7 @@ def test_others_are_for_everybody():
     }
     lists = {name for name in free if "pool.info" in name or name.endswith("quota.info")}
     lists |= {f"one.vmpool.{name}" for name in ("accounting", "monitoring", "showback")}
-    lists.add("one.hostpool.monitoring")
+    lists |= {"one.hostpool.monitoring", "one.vmpool.showbacktotals"}
     refused = {
         f"one.zone.{name}" for name in ("replicate", "voterequest", "fedreplicate", "updatedb")
     }

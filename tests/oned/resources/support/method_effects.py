@@ -166,6 +166,7 @@ CHANGES = [
     (f"{_ROLE}; vmgroup.roleupdate 0 1 ROLE=[NAME=x]", "vmgroup.info 0", "//ROLE[2]/NAME", "x"),
     (f"{_ROLE}; vmgroup.roledelete 0 1", "vmgroup.info 0", "count(//ROLE)", "1"),
     (f"wait; {_SHOWBACK}", "vmpool.showback -2 -1 -1 -1 -1", "SHOWBACK[VMID=0]/HOURS", "1"),
+    ("wait", "vmpool.showbacktotals user -2 -1 -1 -1 -1", "boolean(TOTAL/HOURS > 0)", "True"),
     ("vn.add_ar 1 'AR=[TYPE=ETHER, SIZE=3]'", "vn.info 1", "//AR[AR_ID=1]/SIZE", "3"),
     ("vn.update_ar 0 'AR=[AR_ID=0, SIZE=30]'", "vn.info 0", "//AR/SIZE", "30"),
     ("vn.add_ar 1 'AR=[TYPE=ETHER, SIZE=3]'; vn.rm_ar 1 1", "vn.info 1", "count(//AR)", "1"),

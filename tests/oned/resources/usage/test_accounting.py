@@ -3,19 +3,20 @@
 from contextlib import closing
 
 import pytest
+from lxml import etree
 
 from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.resources.usage.accounting import records
+from oned.resources.usage.accounting import months, selection
 from oned.resources.vms.model import Vm
 from tests.oned.resources.support.accounting import HOUR, accounted, after, listed
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, decided
+from tests.oned.resources.support.decisions import ALICE, Known
 from tests.oned.resources.support.life_cycle import SMALL, Cloud
 
 NEW_YEAR = 1_704_067_200  # 2024
 START = NEW_YEAR - 100 * HOUR
-PRICES = "DEFAULT_COST=[CPU_COST=2, MEMORY_COST=0.25, DISK_COST=0.5]\n"
+PRICES = "DEFAULT_COST=[CPU_COST=2, MEMORY_COST=0.25, DISK_COST=0.5] SHOWBACK_CPU_PER_VCPU=0\n"
 ALWAYS = (-1, -1, -1, -1)
 
 
@@ -27,7 +28,6 @@ def cloud():
 
 
 def billed(cloud, paths):
-    cloud.admin("vmpool.calculateshowback", *ALWAYS)
     return listed(cloud, paths, "vmpool.showback", -2, *ALWAYS)
 
 
@@ -143,7 +143,7 @@ def test_deleting_a_guest_that_is_off_adds_no_running_time(cloud, ending):
 
 @pytest.mark.parametrize("sorted_max", [1, 100])
 def test_a_period_selects_the_records_that_overlap_it(cloud, monkeypatch, sorted_max):
-    monkeypatch.setattr(records, "SORTED_MAX", sorted_max)
+    monkeypatch.setattr(selection, "SORTED_MAX", sorted_max)
     cloud.start()
     for hours in (1, 900, 30):
         restart(cloud, hours)
@@ -171,27 +171,60 @@ def test_the_work_for_a_period_does_not_grow_with_other_records(cloud):
     assert steps() < before + 40
 
 
-def test_a_bill_stays_until_its_month_is_calculated_again(cloud):
-    def read(*period):
-        return listed(cloud, "YEAR MONTH HOURS CPU_COST", "vmpool.showback", -2, *period)
-
+@pytest.mark.parametrize("sorted_max", [1, 100])
+def test_records_and_bills_are_filtered_by_host_and_group(cloud, monkeypatch, sorted_max):
+    monkeypatch.setattr(selection, "SORTED_MAX", sorted_max)
     cloud.start()
-    after(cloud, 110)
-    assert read(*ALWAYS) == []
-    cloud.admin("vmpool.calculateshowback", *ALWAYS)
-    cloud.known.config = parse_config("DEFAULT_COST=[CPU_COST=0.111]")
-    restart(cloud)
-    assert read(*ALWAYS) == ["2023 12 100 100", "2024 1 10 10"]
-    cloud.admin("vmpool.calculateshowback", 1, 2024, 6, 2024)
-    assert read(-1, -1, 12, 2023) == ["2023 12 100 100"]
-    assert read(1, 2024, -1, -1) == ["2024 1 12 0.67"]
+    source = cloud.vm().record.hid
+    after(cloud, 1, "migrate", 0, 1 - source, True, False, -1, 0)
+    after(cloud, 2, "chown", 0, -1, 0)
+    after(cloud, 4)
+
+    def records(gid, hid):
+        return listed(cloud, "SEQ", "vmpool.accounting", -2, -1, -1, gid, hid)
+
+    assert [records(-1, source), records(-1, 1 - source)] == [["0"], ["1", "2"]]
+    assert [records(1, -1), records(1, 1 - source), records(0, source)] == [["0", "1"], ["1"], []]
+    assert listed(cloud, "GID HOURS", "vmpool.showback", -2, *ALWAYS, 0) == ["0 4"]
+    assert billed(cloud, "GID HOURS") == ["1 3", "0 4"]
 
 
-def test_own_prices_win_and_the_entry_does_not_grow_with_the_vms(cloud):
+def test_the_work_for_a_host_or_tenant_does_not_grow_with_others(cloud):
+    def steps():
+        counted = []
+        cloud.known._connection.set_progress_handler(lambda: counted.append(1), 1)
+        assert listed(cloud, "OID", "vmpool.accounting", -2, -1, -1, -1, host) == ["0"]
+        assert accounted(cloud, "OID", caller=ALICE) == ["0"]
+        cloud.known._connection.set_progress_handler(None, 1)
+        return len(counted)
+
+    host = cloud.vm(cloud.start()).record.hid
+    cloud.admin("vm.allocate", TemplateArgument.parse(SMALL), True)
+    after(cloud, 0, "deploy", 1, 1 - host, False, -1, "")
+    before = steps()
+    for _ in range(40):
+        after(cloud, 1, "action", "poweroff", 1)
+        after(cloud, 1, "action", "resume", 1)
+    assert steps() < before + 40
+
+
+def test_an_open_record_has_the_attributes_that_it_keeps_at_its_end(cloud):
+    def spec():
+        answer = "".join(cloud.admin("vmpool.accounting", -2, -1, -1).parts())
+        return etree.tostring(etree.fromstring(f"<ALL>{answer}</ALL>").find("*/VM/TEMPLATE"))
+
+    cloud.start(f'{SMALL}VCPU=1 CONTEXT=[A="]<CPU>9</CPU>"] DISK=[TYPE=fs,SIZE=8,NOTE="[x]"]')
+    opened = spec()
+    after(cloud, 1, "chown", 0, 0, 0)
+    assert opened == spec()
+    names = [element.tag for element in etree.fromstring(opened)]
+    assert names == ["CPU", "DISK", "MEMORY", "TM_MAD_SYSTEM", "VCPU", "VMID"]
+
+
+def test_own_prices_win(cloud):
     for price in ("", "CPU_COST=0", "CPU_COST=7"):
         cloud.schedule(cloud.admin("vm.allocate", TemplateArgument.parse(SMALL + price), False))
     after(cloud, 1)
-    assert len(decided(cloud.known, ONEADMIN, "one.vmpool.calculateshowback", *ALWAYS)[1]) == 1
     assert billed(cloud, "CPU_COST") == ["1", "0", "3.50"]
 
 
@@ -202,6 +235,8 @@ def test_own_prices_win_and_the_entry_does_not_grow_with_the_vms(cloud):
         (("accounting", -2, -5, -1), "since 1970"),
         (("accounting", -9, -1, -1), "filter"),
         (("showback", -2, 13, 2024, -1, -1), "13/2024"),
+        (("accounting", -2, -1, -1, -1, -2), "host"),
+        (("showbacktotals", "host", -2, *ALWAYS), "user"),
         (("calculateshowback", 2, 2024, 1, 2024), "before the first"),
         (("monitoring", -2, -2), "seconds"),
         *[(("info", -2, -1, -1, -1, it), "search") for it in ("NAME=a", "VM.A/B=c", "a" * 1025)],
@@ -244,6 +279,8 @@ def test_a_purge_by_a_wrong_clock_does_not_stop_the_bills(cloud):
     cloud.admin("zone.purge", "accounting", "0", str(cloud.known.now - 365 * 24 * HOUR), "", -1)
     cloud.known.now = START + 3 * HOUR
     assert billed(cloud, "MONTH HOURS") == ["12 3"]
+    assert not cloud.known.decide(months.are_terms_recorded)
+    cloud.known.decide(months.record_terms)
     cloud.known.now = NEW_YEAR + HOUR
     assert billed(cloud, "MONTH HOURS") == ["12 100", "1 1"]
 

@@ -6,7 +6,7 @@ import pytest
 from lxml import etree
 
 from oned.model.calls.failures import Failure
-from oned.resources.usage.accounting.showback import IMPORTED, ImportedBill
+from oned.resources.usage.accounting.months import IMPORTED, ImportedBill
 from oned.resources.vms.model import Vm
 from oned.resources.zone.database import purging
 from tests.oned.resources.support.busy_zone import DONE, HELD, ROUTER_VM, WEB, Zone
@@ -163,7 +163,7 @@ def test_the_record_of_a_vm_that_was_edited_to_done_is_closed(zone):
 
 
 def test_a_report_survives_a_purge_between_its_parts(zone, monkeypatch):
-    monkeypatch.setattr("oned.resources.usage.accounting.records._RUN_CHARACTERS", 1)
+    monkeypatch.setattr("oned.resources.usage.accounting.selection._BATCH", 1)
     parts = zone.call("vmpool.accounting", -2, -1, -1).parts()
     assert "<OID>0</OID>" in next(parts)
     zone.known.now = DECEMBER

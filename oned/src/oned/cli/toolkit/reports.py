@@ -41,13 +41,17 @@ def owner_filter(session: Session, user: str | None) -> int:
     return _ALL if user is None else session.identify(Resource("user"), user)
 
 
-def narrow(session: Session, records: _Element, path: str, noun: str, name: str | None) -> None:
-    """Remove from ``records`` those whose ID at ``path`` is not that of the object ``name``.
+def identify(session: Session, noun: str, name: str | None) -> int:
+    """Return the ID of the group or host ``name``, or ``NO_LIMIT`` for None."""
+    return NO_LIMIT if name is None else session.identify(Resource(noun), name)
 
-    ``noun`` is the object's kind, such as "host". Nothing is removed if ``name`` is None.
+
+def narrow(records: _Element, path: str, oid: int) -> None:
+    """Remove the ``records`` whose ID at ``path`` is not ``oid``, unless that is ``NO_LIMIT``.
+
+    A server that does not know a filter ignores it, as OpenNebula does.
     """
-    if name is not None:
-        oid = session.identify(Resource(noun), name)
+    if oid != NO_LIMIT:
         records[:] = [record for record in records if number(record, path) == oid]
 
 

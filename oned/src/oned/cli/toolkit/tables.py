@@ -21,6 +21,7 @@ lazy import subprocess
 
 import click
 
+from oned.base.spreadsheets import without_formula
 from oned.cli.declare.program import Column
 from oned.cli.toolkit.resource import CommandError, program_from
 lazy from oned.base.printable import one_line
@@ -48,8 +49,6 @@ _IDS = re.compile(rf"{_ID}(?:, ?{_ID})*|{_ADDRESS}")
 _IDS_WIDTH_MAX = 80
 """A longer list is cut behind a comma."""
 
-_FORMULA = re.compile(r"\s*[=+@\uff1d\uff0b\uff20\uff0d-]")
-_AMOUNT = re.compile(r"\s*(?:-|[+-][0-9]+(?:\.[0-9]+)?[KMGT%]?)")
 _DELAY_SECONDS_MAX = 86_400
 
 _FOR_TABLES = {"columns": "--list", "layout": "--listconf", "csv": "--csv"}
@@ -397,12 +396,8 @@ def _cell(column: Column, text: str, size: int) -> str:
 
 
 def _without_formula(column: Column, text: str) -> str:
-    """Put an apostrophe before a CSV cell that a spreadsheet would evaluate as a formula.
-
-    Signed numbers, a lone "-", and cells of ``symbolic`` columns are returned unchanged.
-    """
-    is_formula = _FORMULA.match(text) and not _AMOUNT.fullmatch(text) and not column.symbolic
-    return f"'{text}" if is_formula else text
+    """Return a CSV cell that is no formula. That of a ``symbolic`` column stays as it is."""
+    return text if column.symbolic else without_formula(text)
 
 
 def _csv(rows: Sequence[Sequence[str]], delimiter: str) -> str:

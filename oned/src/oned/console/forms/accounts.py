@@ -3,7 +3,6 @@
 ``self.id`` is the user or group to act on.
 """
 
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
@@ -13,7 +12,7 @@ from oned.base.advice import Advice, here
 from oned.console.forms import user_schedules
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.common import name_field
-from oned.console.forms.fields import Field, Option, Refused, options_of
+from oned.console.forms.fields import Field, Refused, options_of
 from oned.model.access.callers import ONEADMIN, USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.accounts import quotas, services
@@ -22,7 +21,6 @@ from oned.model.calls import wording
 from oned.model.calls.failures import action_error
 from oned.model.common.verbs import APPEND
 from oned.resources.accounts.credential_rules import require_lasting_session
-from oned.resources.usage.accounting import showback
 from oned.template import Template, Vector, ssh_keys, types
 
 _OWN_COPY = Advice(
@@ -37,7 +35,6 @@ _OWN_COPY = Advice(
 _KEY = "SSH_PUBLIC_KEY"
 _MANAGED = "VM_MANAGE_OPERATIONS"
 _BACKUPS = ("backup", "restore")
-_MONTHS_OFFERED = 24
 _UNLIMITED = "unlimited"
 _BASIC = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
 
@@ -348,30 +345,3 @@ for _noun in ("user", "group"):
         _facts = {"NOUN": _noun, "SECTION": _section, "POOL": _POOLS[_section.item]}
         _facts["VECTOR"] = _section.item
         type("Quota", (_Quota,), {"NAME": f"{_noun}-quota-{_section.item.lower()}", **_facts})
-
-
-class Calculate(Form):
-    NAME = "cost-calculate"
-    TITLE = "Calculate"
-
-    def fields(self) -> Iterator[Field]:
-        """Ask for one of the recent months, marking those whose cost was calculated before."""
-        today = time.gmtime(self.viewer.services.now())
-        done = showback.months(self.viewer.call())
-        last = 12 * today.tm_year + today.tm_mon - 1
-        options = [
-            Option(
-                str(index),
-                f"{index // 12}-{index % 12 + 1:02}",
-                "calculated before" if index in done else "",
-            )
-            for index in range(last, last - _MONTHS_OFFERED, -1)
-        ]
-        hint = "Calculating a month again applies today's default prices to it."
-        month = Field("MONTH", "Month", types.Integer(), hint=hint, is_required=True)
-        yield replace(month, options=options, supplies=("start_month", "end_month"))
-
-    def call(self) -> ApiCall:
-        """Build the call that calculates the VMs' cost (showback) for the chosen month."""
-        year, month = divmod(self.number("MONTH"), 12)
-        return ApiCall("one.vmpool.calculateshowback", *(month + 1, year) * 2)

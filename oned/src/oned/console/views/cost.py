@@ -1,102 +1,135 @@
-"""The console view of the monthly cost (showback) of the VMs that the user may see.
+"""The console view of the monthly cost (showback) that the user may see, and its CSV file.
 
-A month is a number, counted from January of the year 0.
-
-A *bill* is one VM's cost for one month.
+A month is a number, counted from January of the year 0. The page lists its bills, or their totals
+by user or by group.
 """
 
+import csv
+import io
 from collections.abc import Hashable
-from decimal import Decimal
-from operator import attrgetter
-from typing import Any, NamedTuple
+from itertools import batched
+from typing import NamedTuple
 
-from oned.console.cache import IDLE_SECONDS
+from oned.base.spreadsheets import without_formula
 from oned.console.selection import sort_key
-from oned.console.viewer import parse
-from oned.console.views.base import Json, View
+from oned.console.viewer import Viewer
+from oned.console.views.base import Json, Shared, View
 from oned.model.calls.failures import wrong_parameter
 from oned.model.common import lists
-from oned.resources.usage.accounting import showback
+from oned.resources.usage.accounting import bills, months, prices
+from oned.resources.usage.accounting.months import Month
+from oned.resources.usage.accounting.selection import Selection
+from oned.resources.vms.history.spans import Billed
 from oned.transactions.fair_scheduling import pause
 
-_AMOUNTS = {
-    "hours": "HOURS",
-    "cpu": "CPU_COST",
-    "memory": "MEMORY_COST",
-    "disk": "DISK_COST",
-    "cost": "TOTAL_COST",
-}
+REFRESH_SECONDS = 60
+
+_AMOUNTS = ("cpu", "memory", "disk", "addresses", "cost", "hours")
+"""The page's names of the first ``bills.AMOUNTS``."""
+_NAMES = ("name", "owner", "group")
+_TERMS = (months.CALCULATED.name, months.IMPORTED.name, prices.CHANGES.name)
+_KINDS = {kind: kind.name.lower() for kind in Billed}
 
 
-class _Bill(NamedTuple):
-    """One VM's cost for a month: its sort keys, and the ``row`` that the page shows."""
+class _Line(NamedTuple):
+    """A bill, or the total of a user or group. ``amounts`` are in hundredths."""
 
-    name: Any
-    owner: Any
-    hours: float
-    cpu: float
-    memory: float
-    disk: float
-    cost: float
-    row: Json
+    kind: str
+    id: int
+    name: str
+    owner: str
+    group: str
+    amounts: tuple[int, ...]
 
 
 class CostView(View):
-    """The bills of the month ``id``. With -1, that is the latest month that has bills."""
+    """The cost in the month ``id``, or with -1 in the latest. ``group`` may be user or group."""
 
     def stamp(self) -> Hashable:
-        """Return a value that changes whenever costs are calculated or imported."""
-        return self.viewer.versions(showback.CALCULATED.name, showback.IMPORTED.name)
+        """Return a value that changes with the prices, and regularly as the costs grow."""
+        return self.viewer.versions(*_TERMS), self.viewer.every(REFRESH_SECONDS)
 
     async def read(self) -> Json:
-        """Return a sorted page of a month's bills, their totals, and the available months.
+        """Return a sorted page of a month's lines, their sums, and the available months.
 
-        Raises ``Failure`` for an unknown sort order.
+        Raises ``Failure`` for an unknown sort order or grouping.
         """
         query = self.query
-        months = showback.months(self.viewer.call())
-        month = query.id if query.id in months else max(months, default=None)
+        billed = months.billed(self.viewer.call())
+        month = billed.get(query.id) or billed.get(max(billed, default=-1))
         sort = query.sort or "-cost"
-        if (field := sort.removeprefix("-")) not in _Bill._fields[:-1]:
+        if (field := sort.removeprefix("-")) not in (*_NAMES, *_AMOUNTS):
             raise wrong_parameter(f'This list cannot be sorted by "{field}"')
-        bills, sums = await self._bills(month) if month is not None else ([], {})
-        ordered = sorted(bills, key=attrgetter(field), reverse=sort.startswith("-"))
+        lines = await _lines(self.viewer, self.shared, month, query.group) if month else []
+        is_reversed = sort.startswith("-")
+        if field in _NAMES:
+            lines = sorted(lines, key=lambda it: sort_key(getattr(it, field)), reverse=is_reversed)
+        else:
+            index = _AMOUNTS.index(field)
+            lines = sorted(lines, key=lambda it: it.amounts[index], reverse=is_reversed)
+        sums = tuple(map(sum, zip(*(line.amounts for line in lines), strict=True)))
         return {
-            "months": sorted(months, reverse=True),
-            "month": month,
-            "until": month and months[month],
-            "sums": sums,
-            "total": len(bills),
-            "rows": [bill.row for bill in ordered[query.offset : query.offset + query.limit]],
+            "months": sorted(billed, reverse=True),
+            "month": month and month.number,
+            "until": None if month is None or month.is_complete else month.cutoff,
+            "by": query.group,
+            "sums": _shown(sums or (0,) * len(_AMOUNTS)),
+            "total": len(lines),
+            "rows": [
+                dict(zip(line._fields[:-1], line[:-1], strict=True)) | _shown(line.amounts)
+                for line in lines[query.offset : query.offset + query.limit]
+            ],
         }
 
-    async def _bills(self, month: int) -> tuple[list[_Bill], Json]:
-        """Return a month's bills and their totals, from the shared cache if possible.
 
-        They are cached because the API computes them from all records of the month.
-        """
-        viewer = self.viewer
-        cache = self.shared.cache
-        visible = viewer.caller.is_admin or viewer.versions("vm_pool")
-        key = "bills", month, self.stamp(), viewer.rights(), visible, viewer.every(IDLE_SECONDS)
-        if (cached := cache.result(key)) is None:
-            cache.remember(key, cached := await self._read_bills(month))
-        return cached  # type: ignore[no-any-return]
+def _shown(amounts: tuple[int, ...]) -> Json:
+    return {name: amount / 100 for name, amount in zip(_AMOUNTS, amounts, strict=False)}
 
-    async def _read_bills(self, month: int) -> tuple[list[_Bill], Json]:
-        """Read a month's bills with ``one.vmpool.showback``, and return them with their totals."""
-        period = (month % 12 + 1, month // 12) * 2
-        bills = []
-        sums = dict.fromkeys(_AMOUNTS, Decimal())
-        for part in self.viewer.read("one.vmpool.showback", lists.ALL, *period).parts():
-            for element in parse(f"<BILLS>{part}</BILLS>"):
-                bill = {child.tag: child.text or "" for child in element}
-                amounts = {name: Decimal(bill.get(tag) or 0) for name, tag in _AMOUNTS.items()}
-                sums = {name: sums[name] + amount for name, amount in amounts.items()}
-                shown = {name: float(amount) for name, amount in amounts.items()}
-                name = bill.get("VMNAME", "")
-                owner = bill.get("UNAME", "")
-                row = {"id": int(bill["VMID"]), "name": name, "owner": owner, **shown}
-                bills.append(_Bill(sort_key(name), sort_key(owner), **shown, row=row))
+
+async def export(viewer: Viewer, shared: Shared, number: str, by: str) -> tuple[str, str]:
+    """Return the name and text of a CSV file with the lines of the month ``number``.
+
+    Raises ``Failure`` if that month has no bills, or for an unknown grouping.
+    """
+    billed = {str(it.number): it for it in months.billed(viewer.call()).values()}
+    if (month := billed.get(number)) is None:
+        raise wrong_parameter("This month has no bills")
+    date = f"{month.number // 12}-{month.number % 12 + 1:02}"
+    output = io.StringIO()
+    writer = csv.writer(output, lineterminator="\n")
+    names = ("NAME",) if by else ("NAME", "USER_NAME", "GROUP_NAME")
+    writer.writerow(("MONTH", "TYPE", "ID", *names, *bills.AMOUNTS))
+    for batch in batched(await _lines(viewer, shared, month, by), 500, strict=False):
+        for kind, oid, *texts, amounts in batch:
+            shown = map(without_formula, texts[: len(names)])
+            writer.writerow((date, kind, oid, *shown, *map(bills.figure, amounts)))
+        await pause()
+    return f"cost-{date}{by and f'-by-{by}'}.csv", output.getvalue()
+
+
+async def _lines(viewer: Viewer, shared: Shared, month: Month, by: str) -> list[_Line]:
+    """Return a month's bills, or their totals ``by`` user or group; from the cache if possible."""
+    if by not in ("", "user", "group"):
+        raise wrong_parameter('Totals are by "user" or by "group"')
+    visible = viewer.caller.is_admin or viewer.versions("vm_pool")
+    stamp = viewer.versions(*_TERMS), viewer.every(REFRESH_SECONDS)
+    key = "bills", month.number, stamp, viewer.rights(), visible
+    if (found := shared.cache.result(key)) is None:
+        call = viewer.call()
+        found = []
+        for batch in bills.of_month(call, Selection(call, lists.ALL), month):
+            found += batch
             await pause()
-        return bills, {name: float(amount) for name, amount in sums.items()}
+        shared.cache.remember(key, found)
+    lines = list[_Line]()
+    totals = bills.Totals(by_group=by == "group")
+    for at in range(0, len(found), 2000):
+        if by:
+            totals.add(found[at : at + 2000])
+        else:
+            lines += [
+                _Line(_KINDS[it.kind], it.oid, it.name, it.uname, it.gname, it.amounts)
+                for it in found[at : at + 2000]
+            ]
+        await pause()
+    return lines + [_Line(by, oid, name, "", "", sums) for oid, name, sums in totals.accounts()]

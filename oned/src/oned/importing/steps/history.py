@@ -16,9 +16,10 @@ from oned.model.pools import xml
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import series
 from oned.model.vm_states import State
-from oned.resources.usage.accounting.showback import IMPORTED, ImportedBill
-from oned.resources.vms.history import ledger
+from oned.resources.usage.accounting.months import IMPORTED, ImportedBill
+from oned.resources.vms.history import ledger, spans
 from oned.resources.vms.history.ledger import LEDGER, Account
+from oned.resources.vms.history.spans import SPANS, Span
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.template import Template
 
@@ -84,7 +85,9 @@ def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]])
     if not stays:
         return
     for stay, following in pairwise(stays):
-        space.insert(LEDGER, [_closed(vm, stay, following.record.stime)])
+        account, span = _closed(vm, stay, following.record.stime)
+        space.insert(LEDGER, [account])
+        space.insert(SPANS, [span])
         row = series.HISTORY.row(vm.oid, stay.record.seq, stay.record.to_xml())
         space.insert(series.HISTORY.rows, [row])
     vm.record = record = stays[-1].record
@@ -93,7 +96,9 @@ def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]])
         draft.put(LEDGER, ledger.opened(vm, record))
     else:
         is_done = vm.lifecycle_state is State.DONE
-        draft.put(LEDGER, _closed(vm, stays[-1], vm.etime if is_done else record.retime))
+        account, span = _closed(vm, stays[-1], vm.etime if is_done else record.retime)
+        draft.put(LEDGER, account)
+        draft.put(SPANS, span)
 
 
 def _head(oid: int, seq: int, body: str) -> HistoryRecord:
@@ -107,8 +112,8 @@ def _head(oid: int, seq: int, body: str) -> HistoryRecord:
     return record
 
 
-def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
-    """Return the accounting row of a stay, and end its record if it is still open.
+def _closed(vm: Vm, stay: _Stay, until: int) -> tuple[Account, Span]:
+    """Return the accounting row and the span of a stay, and end its record if it is still open.
 
     It ends at ``until``, but not before its start. The row describes the record's copy of the VM if
     there is one, and otherwise ``vm``.
@@ -118,7 +123,7 @@ def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
         record.close(max(until, record.stime, 1))
     copy = _fast_copy(stay.body) or _parsed_copy(stay.body)
     if copy is None:
-        return ledger.closed(vm, record, "")
+        return ledger.closed(vm, record, ""), spans.stay(vm, record)
     texts = copy.fields
     values: dict[str, Any] = {
         tag.lower(): read(texts[tag]) for tag, read in _OF_VM.items() if tag in texts
@@ -132,7 +137,7 @@ def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
     )
     counters = [tag for tag in _COUNTERS if copy.sample.get(tag, "").isdecimal()]
     traffic = "".join(f"<{it}>{copy.sample[it]}</{it}>" for it in counters)
-    return ledger.closed(then, record, traffic)
+    return ledger.closed(then, record, traffic), spans.stay(then, record)
 
 
 def _fast_copy(body: str) -> _Copy | None:

@@ -33,7 +33,7 @@ nested elements, ``markup`` walks the body instead, with equal results.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cache, cached_property
 from itertools import takewhile
 from typing import Any, Protocol
@@ -43,6 +43,12 @@ from oned.model.pools.elements import Element
 from oned.model.pools.markup import Span
 
 _ANY_DEPTH = "**/"
+_ATTRIBUTE = re.compile(
+    r"<(\w++)>(?:<!\[CDATA\[[^\]]*+\]\]>|(?:<[A-Z][^\[]*+\[CDATA\[[^\]]*+\]\]></[^>]*+>)++)</\1>"
+)
+"""Matches an attribute of a template whose values are CDATA without ``]``."""
+_SINGLE = re.compile(r"><!\[CDATA\[[0-9]*+\]\]></(\w++)>\Z")
+"""Matches the end of an attribute whose value is a number, from the end of its start tag."""
 _TRAIL_MAX = 4096
 """How many characters at a body's end ``_from_end`` examines. Beyond that, searching is faster."""
 
@@ -110,6 +116,22 @@ def _others(step: str) -> str:
     start, end = "<[A-Z][^>]*+(?<!/)>", "</[^>]*+>"  # Several times as quick as \w.
     value = rf"(?:{_uncaptured(markup.USUAL_CDATA)}|[^<]*+){end}"
     return rf"(?>(?:(?!<(?:{step})>){start}(?:{value}|(?:{start}{value})+{end}))*)"
+
+
+def _only(body: str, at: int, close: int, names: Container[str]) -> str:
+    """Return the XML of the attributes ``names`` among those from ``at`` to ``close``."""
+    kept = []
+    while at < close:
+        if usual := _ATTRIBUTE.match(body, at):
+            name, end = usual[1], usual.end()
+        elif element := markup.element_at(body, at):
+            name, end = element[0], element[1][3]
+        else:
+            break
+        if name in names:
+            kept.append(body[at:end])
+        at = end
+    return "".join(kept)
 
 
 class BodyPath:
@@ -300,6 +322,24 @@ class BodyPath:
         """
         _, start, end, _ = self.first(body) or (0, 0, 0, 0)
         return body[:start] + body[end:], body[start:end]
+
+    def keep(self, body: str, names: Container[str] | None, name: str, added: str) -> str:
+        """Return the body with only the attributes ``names`` in a template, and with ``added``.
+
+        The template is the first element at this path. For None, all of its attributes stay.
+        ``added`` is the XML of an attribute ``name``, which goes before the last ones that sort
+        after it and are numbers.
+        """
+        _, start, close, _ = self.first(body) or (0, 0, 0, 0)
+        if not close:
+            return body
+        content = body[start:close] if names is None else _only(body, start, close, names)
+        at = len(content)
+        while (last := _SINGLE.match(content, content.rfind("><![CDATA[", 0, at), at)) and (
+            last[1] > name
+        ):
+            at = last.start() - len(last[1]) - 1
+        return f"{body[:start]}{content[:at]}{added}{content[at:]}{body[close:]}"
 
     def rewrite(self, body: str, new: str, *, except_for: str = "") -> str:
         """Return the body with each element at this path replaced by ``new``.

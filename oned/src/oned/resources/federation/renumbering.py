@@ -30,7 +30,7 @@ from oned.model.tables import rows
 from oned.model.tables.attached import Attached
 from oned.model.tables.entry import Reader, Row
 from oned.model.tables.table import DECLARED, Table
-from oned.resources.usage.accounting.showback import IMPORTED
+from oned.resources.usage.accounting.months import IMPORTED
 from oned.resources.vms.history.ledger import LEDGER
 from oned.resources.vms.model import Vm
 
@@ -49,7 +49,7 @@ _QUOTAS = {User: "user_quotas", Group: "group_quotas"}
 _WITH_OWNER = {LEDGER.name: "summary", IMPORTED.name: "body"}
 """The columns with XML that names the owner."""
 
-_LAST = ("host_maintenances", "image_tpms")
+_LAST = ("host_maintenances", "image_tpms", "usage_spans")
 """The tables that are rewritten after the objects. A new table with an owner belongs here."""
 
 _PATHS = {tag: BodyPath(None, tag) for tag in ("ID", "UID", "UNAME", "GID", "GNAME")}

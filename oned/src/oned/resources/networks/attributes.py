@@ -145,6 +145,7 @@ RANGE = Schema(
         **_INHERITED,
         **drivers.IN_RANGE,
         **ADDRESSING,
+        "ADDRESS_COST": _OfNetwork(),
         **dict.fromkeys(drivers.SWITCHES, _OfNetwork()),
     },
     guarded=_GUARDED,
@@ -173,12 +174,16 @@ GATEWAY_SETTINGS = "GATEWAY_SETTINGS"
 """What a network's gateway tells guests. It has its own vector, since Terraform reads GATEWAY, DNS
 and the others back, and would remove them in every run."""
 
+ADDRESS_COST = "ADDRESS_COST"
+"""The hourly price of a lease."""
+
 NETWORK = Schema(
     {
         **_INHERITED,
         **drivers.IN_NETWORK,
         EXPLICIT_ACCESS: types.BOOLEAN.lenient("YES"),
         GATEWAY_TO: types.TEXT,
+        ADDRESS_COST: types.Number(),
     },
     guarded=(*_GUARDED, *drivers.SWITCHES),
     hinted=(*_HINTED, "AUTOMATIC_VLAN_ID"),

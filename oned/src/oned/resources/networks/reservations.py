@@ -90,6 +90,7 @@ def _existing(call: Call, parent: Network, oid: int) -> Network:
 def _create(draft: Draft, parent: Network, name: str) -> Network:
     """Insert and return an empty reservation, with its parent's settings and clusters."""
     new = Network(name=name, template=parent.template.copy(), parent_id=parent.oid)
+    new.template.remove(attributes.ADDRESS_COST)  # The reservation itself is billed for them.
     draft.insert(draft.call.own(new))
     draft.put(RESERVATIONS, Reservation(new.oid, parent.oid), is_new=True)
     links.inherit(new, parent)

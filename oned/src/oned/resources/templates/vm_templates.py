@@ -405,7 +405,11 @@ def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
     for name in _REMOVABLE:
         if extra.values(name) == [_REMOVED]:
             extra.set(name, Vector())
-    origin = Origin(Template.stored(new), is_trusted=AUTHORSHIP.is_trusted(call, source))
+    origin = Origin(
+        Template.stored(new),
+        is_trusted=AUTHORSHIP.is_trusted(call, source),
+        is_offer=authorship.is_of_administrators(source),
+    )
     acting.check_stored(call, source, extra, is_trusted=origin.is_trusted)
     if not origin.is_trusted and authorship.is_of_administrators(source):
         _check_answers(call, new, extra)

@@ -16,7 +16,7 @@ from oned.model.pools.paths import BodyPath
 from oned.model.samples import HostSample, Sample, Samples, VmSample
 from oned.resources.datastores.model import LIMIT, Datastore
 from oned.resources.images.model import Image
-from oned.resources.vms.history.ledger import OPEN_SCALE
+from oned.resources.vms.history.spans import OPEN_SCALE
 from oned.resources.vms.lifecycle.placements import Role
 from oned.resources.vms.model import Vm
 from oned.template import types

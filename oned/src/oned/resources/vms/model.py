@@ -5,6 +5,7 @@ values that those rows depend on, so that they need not be rebuilt when it is sa
 values.
 """
 
+import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, fields
 from functools import cache, wraps
@@ -71,6 +72,8 @@ class HistoryRecord:
     @staticmethod
     def parse(text: str) -> HistoryRecord:
         """Parse the XML of one HISTORY element."""
+        if match := _USUAL_RECORD(text):
+            return _record(match.groups())
         record = _read_record(Body(f"<VM><HISTORY_RECORDS>{text}</HISTORY_RECORDS></VM>"))
         assert record is not None
         return record
@@ -99,6 +102,9 @@ def record_form(*names: str) -> str:
 
 
 _RECORD_XML = record_form(*_RECORD_TYPES)
+_USUAL_RECORD = re.compile(
+    xml.record("HISTORY", dict.fromkeys(_RECORD_TYPES, "{}")).replace("{}", r"([^<&\r]++)")
+).fullmatch
 
 
 def _write_record(record: HistoryRecord | None) -> str:

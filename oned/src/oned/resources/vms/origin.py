@@ -15,12 +15,14 @@ class Origin:
         template: the VM template, without extra attributes. Empty for ``one.vm.allocate``.
         warnings: about values that are accepted but do not apply as written.
         is_trusted: an administrator wrote the privileged values of the VM template.
+        is_offer: the VM template belongs to the administrators, who so agree to its prices.
         fixed: attributes of TEMPLATE that only the server sets, such as VROUTER_ID.
     """
 
     template: Template = field(default_factory=Template)
     warnings: list[str] = field(default_factory=list)
     is_trusted: bool = False
+    is_offer: bool = False
     fixed: dict[str, str] = field(default_factory=dict)
 
     def log_lines(self) -> list[str]:

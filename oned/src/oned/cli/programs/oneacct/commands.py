@@ -54,9 +54,11 @@ def oneacct(
     def fetch() -> _Element:
         """Fetch the period's accounting records, and apply all filter options."""
         owner = reports.owner_filter(session, given["user"])
-        history = session.document("one.vmpool.accounting", owner, _seconds(start), _seconds(end))
-        reports.narrow(session, history, "VM/GID", "group", given["group"])
-        reports.narrow(session, history, "HID", "host", given["host"])
+        group, host = (reports.identify(session, noun, given[noun]) for noun in ("group", "host"))
+        period = _seconds(start), _seconds(end)
+        history = session.document("one.vmpool.accounting", owner, *period, group, host)
+        reports.narrow(history, "VM/GID", group)
+        reports.narrow(history, "HID", host)
         history[:] = table.filtered(_select(history, given["xpath"] or "HISTORY"), options)
         return history
 

@@ -1,4 +1,4 @@
-"""``oneshowback list`` and ``oneshowback calculate``."""
+"""``oneshowback list``, ``oneshowback totals`` and ``oneshowback calculate``."""
 
 from datetime import datetime
 
@@ -6,11 +6,11 @@ import click
 lazy from lxml.etree import _Element
 
 from oned.cli.command import ResourceGroup
-from oned.cli.programs.oneshowback import PROGRAM
+from oned.cli.programs.oneshowback import PROGRAM, TOTAL_COLUMNS
 from oned.cli.toolkit import layouts, reports
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import document_options
-from oned.cli.toolkit.tables import ListOptions, list_options
+from oned.cli.toolkit.tables import ListOptions, Table, list_options
 lazy from oned.cli.toolkit.documents import print_document
 lazy from oned.cli.toolkit.session import Session
 
@@ -18,7 +18,7 @@ _MONTH = click.DateTime(["%m/%Y", "%Y-%m", *reports.TIME.formats])
 _start = click.option("-s", "--start", type=_MONTH, metavar="MM/YYYY", help="The first month")
 _end = click.option("-e", "--end", type=_MONTH, metavar="MM/YYYY", help="The last month")
 
-oneshowback = ResourceGroup(name="oneshowback", help="Report the monthly cost of virtual machines.")
+oneshowback = ResourceGroup(name="oneshowback", help="Report the monthly cost of VMs and storage.")
 
 
 @oneshowback.command("list")
@@ -38,14 +38,16 @@ def list_costs(
     end: datetime | None,
     **given: str | None,
 ) -> None:
-    """List the costs of the months that have been calculated."""
+    """List the cost of each VM, image, backup and address, by month."""
     table = layouts.read("oneshowback", options.layout, PROGRAM.columns)
 
     def fetch() -> _Element:
         """Fetch the cost records of the period, and apply the filter options."""
         owner = reports.owner_filter(session, given["user"])
-        records = session.document("one.vmpool.showback", owner, *_month(start), *_month(end))
-        reports.narrow(session, records, "GID", "group", given["group"])
+        group = reports.identify(session, "group", given["group"])
+        period = *_month(start), *_month(end)
+        records = session.document("one.vmpool.showback", owner, *period, group)
+        reports.narrow(records, "GID", group)
         records[:] = table.filtered(list(records), options)
         return records
 
@@ -56,12 +58,54 @@ def list_costs(
         table.show(fetch, options)
 
 
+@oneshowback.command("totals")
+@connected
+@_start
+@_end
+@click.option(
+    "--by", type=click.Choice(["user", "group"]), default="user", help="Add up by user or by group"
+)
+@reports.user_option
+@reports.group_option
+@list_options(TOTAL_COLUMNS)
+@document_options
+def totals(
+    session: Session,
+    *,
+    options: ListOptions,
+    form: str | None,
+    start: datetime | None,
+    end: datetime | None,
+    **given: str | None,
+) -> None:
+    """List the total cost of each user or group, by month."""
+    table = Table(TOTAL_COLUMNS)
+
+    def fetch() -> _Element:
+        """Fetch the totals of the period, and apply the filter options."""
+        owner = reports.owner_filter(session, given["user"])
+        group = reports.identify(session, "group", given["group"])
+        period = *_month(start), *_month(end)
+        found = session.document("one.vmpool.showbacktotals", given["by"], owner, *period, group)
+        found[:] = table.filtered(list(found), options)
+        return found
+
+    if form:
+        options.refuse_for_documents()
+        print_document(fetch(), form, lists=("TOTAL",))
+    else:
+        table.show(fetch, options)
+
+
 @oneshowback.command("calculate")
 @connected
 @_start
 @_end
 def calculate(session: Session, start: datetime | None, end: datetime | None) -> None:
-    """Calculate the costs up to now, with the present default prices."""
+    """Apply the present prices to all of the current month.
+
+    Costs are current without this. Use it to correct a price. Past months keep their prices.
+    """
     session.call("one.vmpool.calculateshowback", *_month(start), *_month(end))
 
 
@@ -71,3 +115,4 @@ def _month(date: datetime | None) -> tuple[int, int]:
 
 
 reports.reserve_start_option(list_costs)
+reports.reserve_start_option(totals)

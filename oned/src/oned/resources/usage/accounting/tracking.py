@@ -6,8 +6,9 @@ This happens in the log entry of each change of a VM, so no failover can separat
 from dataclasses import replace
 
 from oned.model.calls.draft import WRITTEN, Draft
-from oned.resources.vms.history import ledger, transitions
+from oned.resources.vms.history import ledger, spans, transitions
 from oned.resources.vms.history.ledger import LEDGER
+from oned.resources.vms.history.spans import SPANS
 from oned.resources.vms.model import Vm
 
 _CHOWN = 31
@@ -16,10 +17,10 @@ _RESIZE = 35
 
 @WRITTEN.of(Vm)
 def track(draft: Draft, vm: Vm) -> None:
-    """Open, update or close the ledger row of a VM's current history record.
+    """Open, update or close the ledger row and the span of a VM's current history record.
 
-    If the VM's owner or size has changed, it gets a new history record first, unless the current
-    one has ended or began in this second.
+    If the VM's owner, size or prices have changed, it gets a new history record first, unless the
+    current one has ended or began in this second.
     """
     call = draft.call
     record = vm.record
@@ -30,15 +31,20 @@ def track(draft: Draft, vm: Vm) -> None:
         return
     row = ledger.opened(vm, record)
     stored = draft.get(LEDGER, row.oid)
+    span = spans.stay(vm, record)
+    figures = draft.get(SPANS, *span[:3]) if call.has(SPANS.level) else span
     if record.stime < call.now:
         former = stored or ledger.opened(call.view(Vm, vm.oid), record)
-        if (former.owner, former.size) != (row.owner, row.size):
+        is_repriced = figures and figures.items != span.items
+        if is_repriced or (former.owner, former.size) != (row.owner, row.size):
             _split(draft, vm, _RESIZE if former.owner == row.owner else _CHOWN)
             row = ledger.opened(vm, vm.current_history)
         elif record.retime:  # The last sample may expire long before the record ends.
             row = row._replace(traffic=former.traffic or ledger.traffic(call, record))
     if row != stored:
         draft.put(LEDGER, row)
+    if figures != span or vm.record is not record:
+        ledger.store_span(draft, vm, vm.current_history)
 
 
 def _split(draft: Draft, vm: Vm, action: int) -> None:

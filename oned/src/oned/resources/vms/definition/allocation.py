@@ -12,7 +12,7 @@ from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.vms import callers
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.definition import concealing, spec
+from oned.resources.vms.definition import concealing, pricing, spec
 from oned.resources.vms.history import transitions
 from oned.resources.vms.history.events import CREATION, Event, Stage
 from oned.resources.vms.machine import consoles
@@ -56,6 +56,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
         vm.template.remove(name)
     with referenced():
         spec.resolve(draft, vm, origin)
+    pricing.complete(call, vm, origin)
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
     state = _readiness(vm, [draft.edit(Image, oid) for oid in _image_ids(vm)])

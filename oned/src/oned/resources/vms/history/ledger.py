@@ -11,15 +11,14 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import series
 from oned.model.tables.table import Table
+from oned.resources.vms.history import spans
+from oned.resources.vms.history.spans import NEVER, OPEN_SCALE, SPANS
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.template import Template, Vector
 
-OPEN_SCALE = 40
-NEVER = 2**OPEN_SCALE
-
 KEPT = (
     *("CPU", "CPU_COST", "DISK", "DISK_COST", "MEMORY", "MEMORY_COST", "NIC", "NIC_ALIAS", "PCI"),
-    *("TEMPLATE_ID", "VCPU", "VMID"),
+    *("TEMPLATE_ID", "VCPU", "VMID", spans.CPU_PER_VCPU),
 )
 _USER_TEMPLATE_MAX = 16 << 10
 """The characters of USER_TEMPLATE that each new record may copy, besides LABELS."""
@@ -31,8 +30,7 @@ class Account(NamedTuple):
 
     Attributes:
         oid: the record's key in ``series.HISTORY``.
-        scale: the record lasts less than ``2 ** scale`` seconds. That bounds how long before a
-            period it can begin and still overlap it, so an index can find it.
+        scale: see ``Span``.
         etime: 0 while the record is open.
         traffic: the network counters when the guest stopped or the record ended, as XML.
         summary: the VM with this record, once that has ended. Until then the VM itself is read.
@@ -73,11 +71,11 @@ LEDGER = Table(
 
 def opened(vm: Vm, record: HistoryRecord) -> Account:
     """Return the accounting row for a history record that has not ended yet."""
-    sizes = [disk.get(name, "") for disk in vm.spec.vectors("DISK") for name in _DISK_SIZES]
+    disks = vm.spec.vectors("DISK")
     return Account(
         *(series.key(vm.oid, record.seq), vm.oid, vm.uid, vm.gid),
         *(vm.spec.get("CPU") or "0", vm.spec.get("MEMORY") or "0"),
-        sum(int(size) for size in sizes if size.isdecimal()),
+        sum(spans.total(disks, name) for name in _DISK_SIZES),
         *(OPEN_SCALE, record.stime, 0),
     )
 
@@ -93,6 +91,13 @@ def close(draft: Draft, record: HistoryRecord) -> None:
         counters = traffic(call, record) or (row.traffic if row else "")
         vm = call.peek(Vm, record.oid) or draft.edit(Vm, record.oid)  # A reclaimed VM may be new.
         draft.put(LEDGER, closed(replace(vm, template=_recorded(vm.template)), record, counters))
+        store_span(draft, vm, record)
+
+
+def store_span(draft: Draft, vm: Vm, record: HistoryRecord) -> None:
+    """Store the figures of a history record, if the zone has them. Call it when its row changes."""
+    if draft.call.has(SPANS.level):
+        draft.put(SPANS, spans.stay(vm, record))
 
 
 def _recorded(template: Template) -> Template:
@@ -121,14 +126,14 @@ def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
     NETTX.
     """
     return opened(vm, record)._replace(
-        scale=max(record.etime - record.stime, 0).bit_length(),
+        scale=spans.scale(record.stime, record.etime),
         etime=record.etime,
         traffic=counters,
-        summary=summarize(vm, record).body(),
+        summary=_summarize(vm, record).body(),
     )
 
 
-def summarize(vm: Vm, record: HistoryRecord | None) -> Vm:
+def _summarize(vm: Vm, record: HistoryRecord) -> Vm:
     """Return a copy of the VM for accounting, with ``record`` as its history record.
 
     Its USER_TEMPLATE is unchanged. Its TEMPLATE keeps only capacity, costs, devices and IDs: other

@@ -17,6 +17,7 @@ from oned.resources.vms import attributes, domain, lifecycle
 from oned.resources.vms.capacity import sizing
 from oned.resources.vms.capacity.dedicated import numa
 from oned.resources.vms.capacity.sizing import Size
+from oned.resources.vms.definition import pricing
 from oned.resources.vms.definition.allocation import RESOURCE
 from oned.resources.vms.domain import capacity
 from oned.resources.vms.lifecycle import (
@@ -183,6 +184,8 @@ def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int
         draft.update(vm)
         if "VCPU" in wanted and "VCPU" not in vm.spec:  # Clients read it back, even the default.
             vm.spec.set("VCPU", str(old.vcpus))
+        if (operation.new.cpu, operation.new.vcpus) != (old.cpu, old.vcpus):
+            pricing.prepare_resize(call, vm)
         lifecycle.start(draft, vm, operation)
     return oid
 

@@ -26,10 +26,11 @@ from oned.model.pools.paths import BodyPath
 from oned.model.tables import counters, rows, series
 from oned.model.tables.series import HISTORY, LOG, Series
 from oned.model.vm_states import State
-from oned.resources.usage.accounting import showback
+from oned.resources.usage.accounting import months
 from oned.resources.vms.definition.allocation import RESOURCE
 from oned.resources.vms.history import ledger
 from oned.resources.vms.history.ledger import LEDGER
+from oned.resources.vms.history.spans import NEVER, OPEN_SCALE, SPANS, Billed
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.resources.zone.database import access
 
@@ -62,6 +63,12 @@ _BUSY = rows.loose(
 )
 _ACCOUNTS = rows.loose(
     LEDGER.name, "SELECT oid, etime FROM vm_accounting WHERE oid >= ? ORDER BY oid LIMIT ?"
+)
+_HOLDINGS = rows.loose(
+    SPANS.name,
+    "SELECT kind, oid, part FROM usage_spans INDEXED BY usage_spans_hid_scale_stime"
+    f" WHERE hid = -1 AND scale IN {tuple(range(OPEN_SCALE))} AND stime < ?1"
+    f" AND part BETWEEN {NEVER} AND {NEVER} + ?1 LIMIT ?2",
 )
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
 _TIME = BodyPath(None, "TIME")
@@ -225,14 +232,21 @@ def history_by_creation(draft: Draft, period: Period, first: int, last: int) -> 
 
 def accounting(draft: Draft, period: Period, first: int, _last: int) -> Batch:
     """Delete a batch of the bills and accounting rows of the months that end by ``period.end``."""
-    before = showback.forget(draft, min(period.end, draft.call.now))
-    if bills := showback.forget_imported(draft, before, ROWS_MAX):
+    before = months.forget(draft, min(period.end, draft.call.now))
+    if bills := months.forget_imported(draft, before, ROWS_MAX):
         return Batch(first, bills)
-    accounts = draft.call.reader.rows(*_ACCOUNTS(first, ROWS_MAX))
     last_end = Leaps(draft.call).recorded(before)
+    has_spans = draft.call.has(SPANS.level)
+    if has_spans and (held := draft.call.reader.rows(*_HOLDINGS(last_end, ROWS_MAX))):
+        for holding in held:
+            draft.clear(SPANS, *holding)
+        return Batch(first, len(held))
+    accounts = draft.call.reader.rows(*_ACCOUNTS(first, ROWS_MAX))
     ended = [key for key, etime in accounts if 0 < int(etime or 0) <= last_end]
     for key in ended:
         draft.clear(LEDGER, key)
+        if has_spans:
+            draft.clear(SPANS, Billed.VM.value, *divmod(int(key or 0), series.key(1, 0)))
     return Batch(int(accounts[-1][0] or 0) + 1 if len(accounts) == ROWS_MAX else END, len(ended))
 
 

@@ -168,3 +168,4 @@ def _continue_history(intake: Intake, former: Vm | None) -> None:
         draft.put(
             ledger.LEDGER, ledger.closed(vm, new, "") if new.etime else ledger.opened(vm, new)
         )
+        ledger.store_span(draft, vm, new)
