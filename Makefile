@@ -131,10 +131,11 @@ bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.imp
 bench.federation = $(RUN) benchmarks.federation
 bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
 bench.metrics    = $(RUN) benchmarks.cloud_metrics
+bench.usage      = $(RUN) benchmarks.usage
 bench.logins     = $(RUN) benchmarks.logins
 bench.connections = $(RUN) benchmarks.connections
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, clients, stability, scale, fleet, recovery, cloud, migration, encryption, firewall, import, federation, console, metrics, logins, connections or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, clients, stability, scale, fleet, recovery, cloud, migration, encryption, firewall, import, federation, console, metrics, usage, logins, connections or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)
