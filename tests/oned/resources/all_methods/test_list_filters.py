@@ -9,6 +9,7 @@ from oned.api import listings
 from oned.model.access.permissions import Permissions
 from oned.model.calls.failures import Failure
 from oned.model.common import lists
+from oned.model.pools.reference_sets import REFERENCES, Reference
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image, State, Type
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
@@ -133,3 +134,14 @@ def test_a_search_finds_text_that_is_stored_in_another_form(zone, query, wanted)
 def test_bad_filters_are_refused(zone, name, where, said):
     with pytest.raises(Failure, match=said):
         zone(ONEADMIN, "one.system.find", name, where, -2)
+
+
+def test_a_shared_image_counts_all_its_vms_and_lists_the_visible_ones(zone):
+    zone.grow(10, 100)
+    public = Image(oid=5, name="public", permissions=Permissions(0o604), **STRANGER)
+    used = [REFERENCES.insert(Reference("IMAGE/VMS", 5, vm)) for vm in (0, 3, *range(10, 110))]
+    zone.write([public.insert(), *used])
+    for caller, listed in ((ALICE, 1), (ONEADMIN, 102)):
+        image = etree.fromstring(zone(caller, "one.image.info", 5, False))
+        assert (image.findtext("RUNNING_VMS"), image.findtext("VMS/ID")) == ("102", "0")
+        assert len(image.find("VMS")) == listed

@@ -9,6 +9,7 @@ items. A limit of -1 means the default, and -2 unlimited.
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
+from functools import lru_cache
 from typing import NamedTuple, Self
 
 from oned.base.errors import TemplateError
@@ -172,8 +173,19 @@ class Quotas:
     @classmethod
     def parse(cls, text: str) -> Self:
         """Parse limits and usage from their stored XML. The name of the root does not matter."""
+        shared = cls._parsed(text)
+        limits = {
+            item: {key: own.copy() for key, own in by_key.items()}
+            for item, by_key in shared.limits.items()
+        }
+        return cls(limits, dict(shared.used))
+
+    @staticmethod
+    @lru_cache(maxsize=4)  # Placing a VM checks the same quotas for each cluster.
+    def _parsed(text: str) -> Quotas:
+        """Return what ``parse`` does, but shared between callers."""
         body = xml.Body(text)
-        quotas = cls()
+        quotas = Quotas()
         for section in SECTIONS:
             for item in body.nested(section.element):
                 limits = {name: item[name] for name in section.limits if name in item}

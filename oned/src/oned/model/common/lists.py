@@ -22,6 +22,8 @@ FROM_START = TO_END = -1
 
 FEW = 1000
 """With this many candidates, collecting them for each query may cost more than it saves."""
+SHORT = 64
+"""Reading this many IDs costs less than finding out which objects a caller may see."""
 
 _PAGE = " LIMIT ? OFFSET ?"
 

@@ -141,7 +141,7 @@ def register_info[T: PoolObject](
         call.authorize(needs(Right.USE, header, resource.kind, lock=False))
         body = dangling.shown(call, resource.model, body)
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
-        body = joins.joined(call.reader, resource.kind, oid, body)
+        body = _joined(call, resource, oid, body)
         body = resource.decrypted(body) if decrypt else body
         body = secrecy.shown(call, resource.kind.type, resource.conceal, body)
         if resource.side_table is None:
@@ -157,6 +157,14 @@ def register_info[T: PoolObject](
         rights=needed(Right.USE, resource.kind),
         summary=f"One {resource.kind.word} as XML",
     )
+
+
+def _joined[T: PoolObject](call: Call, resource: Resource[T], oid: int, body: str) -> str:
+    """Return an object's XML with its ID sets, as far as the caller will be shown them."""
+    kind = resource.kind
+    may_conceal = resource.conceal and kind.relations and not call.caller.is_admin
+    is_onlooker = may_conceal and secrecy.is_onlooker_of(call, kind.type, body)
+    return joins.joined(call.reader, kind, oid, body, call if is_onlooker else None)
 
 
 def show_pool[T: PoolObject](call: Call, resource: Resource[T], found: list[Row]) -> str:
@@ -175,7 +183,7 @@ def show_pool[T: PoolObject](call: Call, resource: Resource[T], found: list[Row]
     else:
         shown = list(map(partial(resource.show, call), oids, shown, strict=False))
     if kind.relations:
-        shown = list(map(partial(joins.joined, call.reader, kind), oids, shown, strict=False))
+        shown = list(map(partial(_joined, call, resource), oids, shown, strict=False))
     if resource.conceal and not call.caller.is_admin:
         shown = [secrecy.shown(call, kind.type, resource.conceal, body) for body in shown]
     if resource.side_table is not None:

@@ -28,13 +28,17 @@ REFERENCES = Table("object_references", Reference, key=3, shared=True)
 
 _OF_OWNER = "SELECT member_id FROM object_references WHERE relation = ? AND owner_id = ?"
 _ALL = REFERENCES.query(_OF_OWNER, prefix=2)
+_SOME = REFERENCES.query(f"{_OF_OWNER} AND member_id IN (SELECT value FROM json_each(?))", prefix=2)
 _COUNT = rows.loose(REFERENCES.name, _OF_OWNER.replace("member_id", "count(*)"))
 _NEWEST = rows.loose(REFERENCES.name, f"{_OF_OWNER} ORDER BY member_id DESC LIMIT ?")
 
 
-def members(reader: Reader, relation: str, owner_id: int) -> set[int]:
-    """Return the IDs in an owner's set, without the inline ones."""
-    return {int(member or 0) for (member,) in reader.rows(*_ALL(relation, owner_id))}
+def members(
+    reader: Reader, relation: str, owner_id: int, among: list[int] | None = None
+) -> set[int]:
+    """Return the IDs in an owner's set, without the inline ones. ``among`` limits them."""
+    query = _ALL(relation, owner_id) if among is None else _SOME(relation, owner_id, str(among))
+    return {int(member or 0) for (member,) in reader.rows(*query)}
 
 
 def count(reader: Reader, relation: str, owner_id: int) -> int:

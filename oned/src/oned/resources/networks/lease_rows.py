@@ -70,6 +70,12 @@ _AFTER = LEASES.query(
     f" ORDER BY address_index LIMIT {PAGE}",
     prefix=2,
 )
+_SOME_AFTER = LEASES.query(
+    f"SELECT address_index, vm_id FROM leases {_IN_RANGE} AND address_index > ?"
+    " AND (vm_id < 0 OR vm_id IN (SELECT value FROM json_each(?)))"
+    f" ORDER BY address_index LIMIT {PAGE}",
+    prefix=2,
+)
 _SHARED_AFTER = shared_leases.ROWS.query(
     f"SELECT address_index, holder FROM shared_leases {_IN_RANGE}"
     f" AND (address_index, holder) > (?, ?) ORDER BY address_index, holder LIMIT {PAGE}",
@@ -93,12 +99,16 @@ class StoredLeases:
         stored = table.find(self._call.reader, network_id=self._key[0], range_id=self._key[1])
         return [(row[2], row[3]) for row in stored]
 
-    def pages(self) -> Iterator[list[tuple[int, int]]]:
-        """Yield the sorted (index, holder) pairs in pages, between which the caller may pause."""
-        query = _SHARED_AFTER if self.range.is_shared else _AFTER
+    def pages(self, vms: list[int] | None = None) -> Iterator[list[tuple[int, int]]]:
+        """Yield the sorted (index, holder) pairs in pages, between which the caller may pause.
+
+        If ``vms`` is given, the leases of other VMs may be left out.
+        """
+        some = () if vms is None else (str(vms),)
+        query = _SHARED_AFTER if self.range.is_shared else _SOME_AFTER if some else _AFTER
         last = (-1, 0)
         while True:
-            after = last if self.range.is_shared else last[:1]
+            after = last if self.range.is_shared else (last[0], *some)
             page = cast("list[tuple[int, int]]", self._call.reader.rows(*query(*self._key, *after)))
             if page:
                 yield page

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from oned.model.access.acl import ObjectType
 from oned.model.calls.call import Call
 from oned.model.calls.slices import QUERY, UNPARSED, Steps
-from oned.model.common import secrecy
+from oned.model.common import lists, secrecy
 from oned.model.pools import xml
 from oned.resources.networks import holders, router_ports, updates
 from oned.resources.networks.holders import HELD
@@ -64,12 +64,11 @@ def with_leases(call: Call, oid: int, body: str) -> str:
         for address_range in network.ranges:
             stored = StoredLeases(own, oid, address_range)
             parts = []
-            count = 0
-            for page in stored.pages():
+            count = stored.count()
+            for page in _pages(own, stored, count):
                 shown = _visible_holders(own, {holder for _, holder in page})
                 vms.update(holder for holder in shown if holder > HELD)
                 parts.append(_leases(address_range, [lease for lease in page if lease[1] in shown]))
-                count += len(page)
                 yield len(page) * _LEASE
             ranges.append(_range(stored, count, f"<LEASES>{''.join(parts)}</LEASES>"))
             used += count
@@ -94,7 +93,7 @@ def page_of_leases(call: Call, network: Network, offset: int, limit: int) -> Ste
         if call.caller.is_admin:
             wanted = stored.part(max(offset - total, 0), max(offset + limit - total, 0))
             total += count
-        for page in () if call.caller.is_admin else stored.pages():
+        for page in () if call.caller.is_admin else _pages(call, stored, count):
             shown = _visible_holders(call, {holder for _, holder in page})
             visible = [lease for lease in page if lease[1] in shown]
             wanted += visible[max(offset - total, 0) : max(offset + limit - total, 0)]
@@ -127,6 +126,11 @@ def sorted_leases(call: Call, network: Network, order: str, wanted: slice) -> St
         yield 2 * QUERY
     leases.sort(reverse=order != name)
     return "".join([_leases(network.ranges[at], [(i, it)]) for _, at, i, it in leases[wanted]])
+
+
+def _pages(call: Call, stored: StoredLeases, count: int) -> Iterator[list[tuple[int, int]]]:
+    """Return the pages of a range's ``count`` leases. Those of invisible VMs may be left out."""
+    return stored.pages(lists.few_visible(call, ObjectType.VM) if count > lists.SHORT else None)
 
 
 def _visible_holders(call: Call, among: set[int]) -> set[int]:
@@ -183,11 +187,13 @@ def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
     pending = updates.pending(call, network)
     state = updates.UPDATE_FAILURE if updates.ERROR in pending.values() else updates.READY
     shown = vms | secrecy.visible_ids(call, set(pending)) if pending else vms
-    lists = {
+    by_status = {
         f"{status}_VMS": [vm for vm in shown if pending.get(vm, updates.UPDATED) == status]
         for status in updates.STATUSES
     }
-    return {"STATE": f"<STATE>{state}</STATE>"} | {it: xml.ids(it, lists[it]) for it in lists}
+    return {"STATE": f"<STATE>{state}</STATE>"} | {
+        it: xml.ids(it, ids) for it, ids in by_status.items()
+    }
 
 
 def _network(call: Call, network: Network, ranges: str, used: int, vms: set[int]) -> Steps[str]:

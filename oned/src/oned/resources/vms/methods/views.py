@@ -166,7 +166,7 @@ def _search(
     size = 0
     for piece in query.in_name:
         named = Condition("instr(name, ?)", (piece,))
-        ids = named._replace(sql=Vm.KIND.ids_where(named.sql, is_live=chosen.is_live))
+        ids = named._replace(sql=Vm.KIND.ids_where(named.sql, is_live=False))
         chosen = chosen.where(named) if chosen.is_narrow else chosen.among(ids)
     is_admin = call.caller.is_admin
     restored = _with_sample if query.reads_samples else display.full

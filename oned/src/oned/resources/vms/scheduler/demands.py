@@ -96,7 +96,9 @@ def build_request(
         networks=cache(screening.networks.choose) if screening.networks else lambda _cluster: (),
         wants_restart=partial(policy.wants_restart, call, vm),
         mount_refusal=lambda host, store: _mount_refusal(call, vm, offers.hosts[host], store),
-        datastore_refusal=lambda store: _datastore_refusal(call, vm, store) if checks_quota else "",
+        datastore_refusal=cache(
+            lambda store: _datastore_refusal(call, vm, store) if checks_quota else ""
+        ),
     )
 
 
