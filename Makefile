@@ -121,6 +121,7 @@ bench.outages    = $(RUN) lab.apt ip && $(RUN) benchmarks.outages
 bench.clients    = $(RUN) lab.apt ip && $(RUN) benchmarks.clients
 bench.stability  = $(RUN) lab.apt ip && $(RUN) benchmarks.stability
 bench.scale      = $(RUN) benchmarks.large_zone
+bench.wide       = $(RUN) benchmarks.wide $(if $(AGAINST),--against $(AGAINST))
 bench.fleet      = $(RUN) benchmarks.fleet
 bench.recovery   = $(RUN) benchmarks.recovery
 bench.cloud      = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.cloud
@@ -135,7 +136,7 @@ bench.usage      = $(RUN) benchmarks.usage
 bench.logins     = $(RUN) benchmarks.logins
 bench.connections = $(RUN) benchmarks.connections
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, clients, stability, scale, fleet, recovery, cloud, migration, encryption, firewall, import, federation, console, metrics, usage, logins, connections or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, clients, stability, scale, wide, fleet, recovery, cloud, migration, encryption, firewall, import, federation, console, metrics, usage, logins, connections or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)
