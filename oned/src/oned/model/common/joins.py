@@ -8,20 +8,20 @@ from oned.model.pools.objects import Kind, path_in
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.entry import Reader
 
+_CONCEALED = {"VMS": ObjectType.VM, "IMAGES": ObjectType.IMAGE}
+"""The sets of which onlookers are shown only the members that they may see."""
+
 
 def joined(reader: Reader, kind: Kind, oid: int, body: str, onlooker: Call | None = None) -> str:
     """Return the XML ``body`` of the object ``oid``, with the IDs from those rows inserted.
 
     Elements that count the IDs are updated too. The body is edited as text, without parsing it.
-    VMs that will be concealed from ``onlooker`` may be left out of a long list, but are counted.
+    Objects that will be concealed from ``onlooker`` may be left out, but are counted.
     """
     for relation, element in kind.relations.items():
-        count = (
-            reference_sets.count(reader, relation, oid) if onlooker and element.tag == "VMS" else 0
-        )
-        among = (
-            lists.few_visible(onlooker, ObjectType.VM) if onlooker and count > lists.SHORT else None
-        )
+        of = _CONCEALED.get(element.tag) if onlooker else None
+        count = reference_sets.count(reader, relation, oid) if of else 0
+        among = lists.few_visible(onlooker, of) if onlooker and of and count > lists.SHORT else None
         members = reference_sets.members(reader, relation, oid, among)
         hidden = 0 if among is None else count - len(members)
         if members or hidden:

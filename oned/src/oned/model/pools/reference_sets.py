@@ -28,7 +28,8 @@ REFERENCES = Table("object_references", Reference, key=3, shared=True)
 
 _OF_OWNER = "SELECT member_id FROM object_references WHERE relation = ? AND owner_id = ?"
 _ALL = REFERENCES.query(_OF_OWNER, prefix=2)
-_SOME = REFERENCES.query(f"{_OF_OWNER} AND member_id IN (SELECT value FROM json_each(?))", prefix=2)
+_AMONG = " AND member_id IN (SELECT value FROM json_each(?))"
+_SOME = REFERENCES.query(_OF_OWNER + _AMONG, prefix=2)
 _COUNT = rows.loose(REFERENCES.name, _OF_OWNER.replace("member_id", "count(*)"))
 _NEWEST = rows.loose(REFERENCES.name, f"{_OF_OWNER} ORDER BY member_id DESC LIMIT ?")
 
