@@ -75,7 +75,10 @@ def wait_until_at_rest(zone: Oned) -> None:
     def is_at_rest() -> bool:
         before = cpu_seconds(pids)
         time.sleep(_REST_SECONDS)
-        return cpu_seconds(pids) - before < _AT_REST * _REST_SECONDS
+        with xmlrpc.client.ServerProxy(zone.endpoint(zone.leader())) as server:
+            migrations: Any = server.one.zone.migrations(zone.session, 0)
+        is_migrated = "<MIGRATION>" not in migrations[1]
+        return is_migrated and cpu_seconds(pids) - before < _AT_REST * _REST_SECONDS
 
     wait_until(is_at_rest, "at rest", 600)
 
@@ -91,12 +94,10 @@ def build(checkout: Path, directory: Path, shape: Shape, seed: int, vms: int) ->
 
 
 def copy(built: Path, directory: Path) -> None:
-    """Copy a cloud for a later source tree, which may upgrade it, unless the copy exists."""
-    if not directory.exists():
-        # With that note, the server would take the copy for a restored zone.
-        ignored = shutil.ignore_patterns("*.home")
-        unfinished = directory.with_suffix(".new")
-        shutil.copytree(built, unfinished, ignore=ignored, dirs_exist_ok=True).rename(directory)
+    """Replace ``directory`` by a copy of a cloud, for a later source tree to upgrade."""
+    shutil.rmtree(directory, ignore_errors=True)
+    # With that note, the server would take the copy for a restored zone.
+    shutil.copytree(built, directory, ignore=shutil.ignore_patterns("*.home"))
 
 
 class _Tenant(NamedTuple):
