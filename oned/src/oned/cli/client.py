@@ -22,7 +22,7 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
-from xml.parsers.expat import ExpatError
+from xml.parsers.expat import ExpatError, ParserCreate
 lazy import base64
 lazy import hashlib
 lazy import json
@@ -227,7 +227,7 @@ class Client:
         """Make one attempt at ``call``, with the idempotency ``key`` unless that is empty."""
         body, headers = self._post(_request(method, self.session, *parameters), key)
         try:
-            answer: Any = xmlrpc.client.loads(body)[0][0]
+            answer: Any = _decode(body)
         except xmlrpc.client.Fault as fault:
             if fault.faultCode == _NO_SUCH_METHOD:
                 raise UnknownMethodError(f"[{method}] {fault.faultString}{_TOO_OLD}") from None
@@ -502,6 +502,22 @@ def _get_json(client: Client, path: str) -> Any:
     ):
         return json.loads(response.read(_JSON_BYTES))
     return None
+
+
+def _decode(body: bytes) -> Any:
+    """Return the value in an XML-RPC response, or raise as ``xmlrpc.client.loads`` does.
+
+    That function makes a Python call for each escaped bracket, which takes most of a list's time.
+    """
+    values = xmlrpc.client.Unmarshaller()
+    values.xml("", None)  # The texts are decoded already.
+    parser = ParserCreate()
+    parser.buffer_text = True
+    parser.StartElementHandler = values.start
+    parser.EndElementHandler = values.end
+    parser.CharacterDataHandler = values.data
+    parser.Parse(body, True)
+    return values.close()[0]
 
 
 def kind_of_status(response: http.client.HTTPResponse) -> FailureKind:
