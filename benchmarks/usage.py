@@ -73,7 +73,13 @@ def _serving(directory: Path, checkout: Path, vms: int) -> Iterator[_Server]:
     environment["PYTHONPATH"] = str(checkout / "oned" / "src")
     if not (home / "var" / "one.db").exists():
         onedb = Path(sys.executable).with_name("onedb")
-        command = [onedb, "import", source, "--one-key", source.with_suffix(".key")]
+        command: list[str | Path] = [
+            onedb,
+            "import",
+            source,
+            "--one-key",
+            source.with_suffix(".key"),
+        ]
         subprocess.run(command, env=os.environ | environment, check=True, capture_output=True)
     client = Client(f"http://127.0.0.1:{port}/RPC2", _SESSION)
     server = Child([sys.executable, "-m", "oned", "serve"], home / "oned.log", environment)
@@ -101,13 +107,13 @@ def compare(directory: Path, vms: int, runs: int) -> tuple[Table, bool]:
         ("call", "answer", "0.7", "now", "ratio"),
     )
     calls = {
-        "all accounting records": ("accounting", -2, -1, -1),
-        "a month's showback": ("showback", -2, *_months(1)),
+        ("all accounting records", "accounting"): (-2, -1, -1),
+        ("a month's showback", "showback"): (-2, *_months(1)),
     }
     is_met = True
     with _serving(directory, earlier, vms) as old, _serving(directory, history.ROOT, vms) as new:
         old.measure("calculateshowback", *_months(1))
-        for name, (method, *arguments) in calls.items():
+        for (name, method), arguments in calls.items():
             turns = [[it.measure(method, *arguments) for it in (old, new)] for _ in range(runs)]
             former, answer = (text for _, _, text in turns[0])
             # Each release's import adds its own attributes to the VMs, so only bills are equal.

@@ -86,7 +86,8 @@ def totals(
         owner = reports.owner_filter(session, given["user"])
         group = reports.identify(session, "group", given["group"])
         period = *_month(start), *_month(end)
-        found = session.document("one.vmpool.showbacktotals", given["by"], owner, *period, group)
+        by = given["by"] or "user"
+        found = session.document("one.vmpool.showbacktotals", by, owner, *period, group)
         found[:] = table.filtered(list(found), options)
         return found
 

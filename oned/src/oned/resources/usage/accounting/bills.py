@@ -118,7 +118,7 @@ class _Meter:
             if (sums := self._sums.get((uid, gid))) is None:
                 sums = self._sums[uid, gid] = [0, 0, 0, 0, 0, 0, names]
             sums[6] = names
-            times = start, end, ran, stopped
+            times: tuple[int, ...] = start, end, ran, stopped
             if has_leaps or max(times) > now:
                 times = tuple(map(self._selection.actual, times))
             begin, finish = times[0] or NEVER, times[1] or NEVER  # 0: it never began, or lasts.

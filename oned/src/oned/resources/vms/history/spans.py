@@ -1,8 +1,9 @@
 """Stores usage as figures, so that a bill is computed without parsing any object.
 
-A *span* is a period in which an object had one owner and the same billed *items*, such as 2 CPUs or
-one address of a network. A *stay* is the span of a VM's history record. A *holding* is the span of
-what an object occupies whether or not it is on a host: see ``oned.resources.usage.accounting``.
+A *usage span* is a period in which an object had one owner and the same *billed items*, such as 2
+CPUs or one address of a network. The span of a VM's history record is its stay on a host. A
+*holding* is the span of what an object occupies whether or not it is on a host: see
+``oned.resources.usage.accounting``.
 """
 
 from collections.abc import Iterable, Mapping
@@ -124,7 +125,12 @@ def stay(vm: Vm, record: HistoryRecord) -> Span:
     return Span(
         *(Billed.VM.value, vm.oid, record.seq, vm.uid, vm.gid, record.hid),
         *(scale(record.stime, record.etime), record.stime, record.etime),
-        *(record.rstime, record.retime, _items_on_host(vm), vm.name, vm.uname, vm.gname),
+        rstime=record.rstime,
+        retime=record.retime,
+        items=_items_on_host(vm),
+        name=vm.name,
+        uname=vm.uname,
+        gname=vm.gname,
     )
 
 
