@@ -1,8 +1,8 @@
 """Keeps tenants from lowering a VM's bill by how they create or resize it.
 
-An *offer* is a VM template of the administrators. Its prices and its CPU for each VCPU apply as
-they are. What a tenant defines instead costs no less: this module adds the missing attributes to
-the VM's TEMPLATE, where its owner sees them.
+A VM template of the administrators is offered at its prices and its CPU for each VCPU. What a
+tenant defines instead costs no less: this module adds the missing attributes to the VM's TEMPLATE,
+where its owner sees them.
 """
 
 from decimal import ROUND_DOWN, Decimal
