@@ -31,7 +31,7 @@ def measure(checkout: Path, directories: list[Path], only: str) -> Rows:
     with ExitStack() as stack:
         for zone in [stack.enter_context(clouds.running(checkout, it)) for it in directories]:
             clouds.wait_until_at_rest(zone)
-        command = [sys.executable, "-m", "benchmarks.wide.timing", only, *directories]
+        command = [sys.executable, "-m", "benchmarks.wide.timing", only, *map(str, directories)]
         done = subprocess.run(command, cwd=history.ROOT, stdout=subprocess.PIPE, check=False)
     if done.returncode or not done.stdout:
         raise BenchmarkError("the timing has failed" if done.returncode else "no feature matches")

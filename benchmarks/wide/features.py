@@ -101,7 +101,7 @@ def _commands() -> Iterator[Feature]:
     reads = {it.name.rpartition(".")[2] for it in _all_methods() if not it.writes}
     for name in programs.names():
         program = programs.load(name)
-        verbs = [*program.commands] if isinstance(program, click.Group) else []
+        verbs = program.commands if isinstance(program, click.Group) else {}
         lines = [] if verbs else [name]
         for verb in verbs:
             if verb == "list":
@@ -109,9 +109,7 @@ def _commands() -> Iterator[Feature]:
                 columns = {it.name for it in Resource(name.removeprefix("one")).program.columns}
                 lines += (f"{name} list -f {it}={PROBE}" for it in _COLUMNS if it in columns)
             elif verb == "show" or verb in reads:
-                takes_one = any(
-                    isinstance(it, click.Argument) for it in program.commands[verb].params
-                )  # type: ignore[attr-defined]
+                takes_one = any(isinstance(it, click.Argument) for it in verbs[verb].params)
                 lines.append(
                     f"{name} {verb}" + f" {'0' if name == 'onezone' else PROBE}" * takes_one
                 )
@@ -122,7 +120,7 @@ def _commands() -> Iterator[Feature]:
 
 def _pages() -> Iterator[Feature]:
     for name in live.VIEWS:
-        variants: list[dict[str, object]] = [{"id": Probe.of(name.partition("-")[0])}]
+        variants: list[Mapping[str, object]] = [{"id": Probe.of(name.partition("-")[0])}]
         if pool := POOLS.get(name):
             variants = [
                 {},

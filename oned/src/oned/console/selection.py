@@ -198,7 +198,7 @@ class Selection:
 
     def _resume(self, kept: _Kept, basis: Hashable) -> None:
         """Continue with a copy of what an earlier page has selected."""
-        self._ids, self._keys, self._order, self._groups = map(copy, kept.arrays)  # type: ignore[assignment]
+        self._ids, self._keys, self._order, self._groups = map(copy, kept.arrays)
         self._seen, self._basis = kept.seen, basis
 
     def counts(self) -> dict[str, int]:

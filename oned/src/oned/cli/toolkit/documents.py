@@ -49,7 +49,7 @@ def _as_yaml(content: dict[str, Any], *, is_plain: bool) -> str:
     @cache
     def scalar(text: str) -> yaml.Event:
         """Return the event of a text, which is quoted if it would be read as another type."""
-        is_text = resolve(yaml.ScalarNode, text, (True, False)) == "tag:yaml.org,2002:str"  # type: ignore[no-untyped-call]
+        is_text = resolve(yaml.ScalarNode, text, (True, False)) == "tag:yaml.org,2002:str"
         return yaml.ScalarEvent(None, None, (is_text, True), text)
 
     def add(value: Any) -> None:

@@ -99,7 +99,7 @@ def forceupdate(session: Session, typed: inputs.Words) -> None:
     """
     [cluster] = inputs.values(session, [_IN_CLUSTER], typed)
     named = session.identify_all(_HOST, typed[_HOSTS.name]) if _HOSTS.name in typed else []
-    wanted = {"ID": named} if named else {"CLUSTER_ID": [cluster]} if cluster >= 0 else {}
+    wanted = {"ID": named} if named else {"CLUSTER_ID": [cluster]} if cluster != -1 else {}
     hosts = {number(host, "ID"): host for host in session.pool(_HOST, **wanted)}
     skipped = {
         oid
