@@ -99,19 +99,26 @@ class Guard:
         if now - self._asked_at >= _ANSWER_SECONDS:
             self.is_peer_missing = max(self._peer_at.values(), default=-inf) < self._asked_at
         is_alone = self._is_alone(now)
-        self._alone_since = min(self._alone_since, now) if is_alone else inf
-        is_hurried = is_alone and now - self._alone_since < _HURRY_SECONDS
+        if not is_alone:
+            self._alone_since = inf
+        elif self._alone_since == inf:  # Ask at once, and let no old silence count.
+            self._alone_since, self._asked_at, self._unanswered = now, -inf, 0
         pause = _ROUND_SECONDS if self.host.has_leader(now) else _HURRIED_ROUND_SECONDS
-        if now - self._asked_at < pause and now != self._alone_since:
+        if now - self._asked_at < pause:
             return []
         self._asked_at = now
-        is_in_doubt = is_alone or self._is_half_cut(now)
-        pause = 0 if is_hurried else _BROADCAST_SECONDS if is_in_doubt else _LEARN_SECONDS
-        if now - self._broadcast_at < pause:
+        if now - self._broadcast_at < self._broadcast_pause(now):
             return [Question.PEER]
         self._broadcast_at = now
         self._unanswered += 1
         return [Question.PEER, Question.NEXT_HOP, *([Question.OWN_ADDRESSES] if is_alone else [])]
+
+    def _broadcast_pause(self, now: float) -> float:
+        """Return the seconds between the questions that the whole network receives."""
+        if 0 <= now - self._alone_since < _HURRY_SECONDS or 0 < self._unanswered <= _UNANSWERED:
+            return 0
+        is_in_doubt = self._is_alone(now) or self._is_half_cut(now)
+        return _BROADCAST_SECONDS if is_in_doubt else _LEARN_SECONDS
 
     def verdict(self, now: float, *, is_active: bool) -> str:
         """Return why the gateway must be withheld now, or "" if it may run."""
