@@ -128,6 +128,7 @@ bench.cloud      = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.cloud
 bench.migration  = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.migration
 bench.encryption = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.migration_encryption
 bench.firewall   = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.firewall
+bench.gateways   = $(RUN) lab.hostlab prepare && $(RUN) benchmarks.gateways
 bench.import     = $(RUN) lab.apt mariadbd mariadb-dump && $(RUN) benchmarks.importing
 bench.federation = $(RUN) benchmarks.federation
 bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
@@ -136,7 +137,7 @@ bench.usage      = $(RUN) benchmarks.usage
 bench.logins     = $(RUN) benchmarks.logins
 bench.connections = $(RUN) benchmarks.connections
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, clients, stability, scale, wide, fleet, recovery, cloud, migration, encryption, firewall, import, federation, console, metrics, usage, logins, connections or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, images, outages, clients, stability, scale, wide, fleet, recovery, cloud, migration, encryption, firewall, gateways, import, federation, console, metrics, usage, logins, connections or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)

@@ -104,6 +104,8 @@ def test_the_standby_takes_over_without_the_zone_and_keeps_the_gateway(pair):
 def test_a_planned_move_loses_under_a_second_and_leaves_nothing(pair):
     client, server = pair.connection()
     with pair.datagrams() as udp:
+        # The standby may learn of its new peer before the old one leaves.
+        pair.leaders[pair.second].keep([placed(WANTED, pair.second, pair.spare, 1)])
         assert pair.leaders[pair.first].keep([]) == {}
         udp.wait_for_answers(75)
     print(f"moved: UDP paused for {udp.longest:.2f} s")

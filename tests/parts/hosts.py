@@ -139,6 +139,15 @@ HOSTS = (
         inputs=(*GUESTS, "networks"),
     ),
     Part(
+        "gateways",
+        "real gateways translate and filter packets, and survive their hosts; guests of two"
+        " tenants use only DHCP",
+        files("tests/cloud", "gateway_packets gateway_takeover gateways"),
+        needs=("host lab",),
+        workers_per_cpu=0,
+        inputs=(*GUESTS, "networks", "cli"),
+    ),
+    Part(
         "marketplaces",
         "apps on a real web server and S3 server while leaders die, and guests that boot from them",
         ("tests/cloud/test_marketplaces.py",),

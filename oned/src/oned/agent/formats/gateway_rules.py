@@ -21,6 +21,7 @@ from oned.agent.protocol.gateways import INSIDE, OUTSIDE, Forward, Gateway
 _FAMILIES = {4: "ip", 6: "ip6"}
 _LINK_LOCAL = {4: "169.254.0.0/16", 6: "fe80::/10"}
 """These hold the metadata services of clouds, and addresses of hosts that no list names."""
+_VRRP_PRIORITY = "@nh,176,8"
 _SIDES = f'{{ "{INSIDE}", "{OUTSIDE}" }}'
 _CONTROL = f'"{layout.control_link("*")}"'
 
@@ -68,10 +69,11 @@ class _Translation(NamedTuple):
         return f"{self.match} ct mark set {self.mark:#x} {self.statement}"
 
 
-def render(gateway: Gateway, protected: Sequence[str]) -> str:
+def render(gateway: Gateway, protected: Sequence[str], former_peer: int | None = None) -> str:
     """Return a script that replaces all rules of the namespace in one transaction.
 
     The gateway has passed ``layout.check``, and ``protected`` is from ``layout.networks``.
+    ``former_peer`` is the host that its peer has replaced.
     """
     destination = ["type nat hook prerouting priority -100", *map(str, _inbound(gateway))]
     source = [
@@ -91,7 +93,7 @@ def render(gateway: Gateway, protected: Sequence[str]) -> str:
         "flush ruleset\n"
         + _block("table inet gateway", inet)
         + _block("table ip control", _second_path(gateway))
-        + _block("table netdev control", _from_peer(gateway))
+        + _block("table netdev control", _from_peer(gateway, former_peer))
     )
 
 
@@ -202,14 +204,20 @@ def _second_path(gateway: Gateway) -> Iterator[str]:
     yield _block("chain receiving", receiving)
 
 
-def _from_peer(gateway: Gateway) -> Iterator[str]:
-    """Yield a chain for each control link that admits only the peer, and answers to questions."""
+def _from_peer(gateway: Gateway, former_peer: int | None) -> Iterator[str]:
+    """Yield a chain for each control link that admits only the peer, and answers to questions.
+
+    The former peer may still say farewell: in a planned move, this host can learn of it first.
+    """
     for side in layout.sides(gateway):
         hook = f'type filter hook ingress device "{layout.control_link(side)}" priority 0'
         own = layout.control_mac(gateway, gateway["host"], side)
         lines = [f"{hook}; policy drop", f"ether daddr {own} arp operation reply accept"]
         if (peer := gateway["peer"]) is not None:
             lines.append(f"ether saddr {layout.control_mac(gateway, peer, side)} accept")
+        if former_peer is not None:
+            mac = layout.control_mac(gateway, former_peer, side)
+            lines.append(f"ether saddr {mac} ip protocol vrrp {_VRRP_PRIORITY} 0 accept")
         yield _block(f"chain {side}", lines)
 
 

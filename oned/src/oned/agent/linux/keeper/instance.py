@@ -29,6 +29,7 @@ class _Applied(TypedDict):
     """What is in force. It is stored last, so a later keeper repeats an interrupted change."""
 
     gateway: Gateway
+    former_peer: int | None
     rules: str
     marks: list[int]
     links: list[str]
@@ -65,9 +66,13 @@ class Instance:
         """Build the gateway, or change only the parts that differ. Raises ``Failed``."""
         layout.check(gateway)
         old = self._applied
+        former_peer = old["former_peer"] if old else None
+        if old and old["gateway"]["peer"] not in (gateway["peer"], None):
+            former_peer = old["gateway"]["peer"]
         new = _Applied(
             gateway=gateway,
-            rules=gateway_rules.render(gateway, protected),
+            former_peer=former_peer,
+            rules=gateway_rules.render(gateway, protected, former_peer),
             marks=gateway_rules.marks(gateway),
             links=list(links.commands(gateway)),
             vrrp=keepalived.render(gateway),
