@@ -18,7 +18,7 @@ from tests.oned.resources.support.decisions import ALICE, METHODS, ONEADMIN, Kno
 from tests.oned.resources.support.method_effects import CHANGES, CREATIONS
 from tests.oned.resources.support.observed_zone import Zone
 
-_ABOUT_THE_PAST = ("accounting", "showback", "calculateshowback")
+_ABOUT_THE_PAST = ("accounting", "showback", "showbacktotals", "calculateshowback")
 _LIVE_OBJECTS = {"filter": -2, "start": -1, "end": -1, "state": -1, "seconds": -1}
 
 
