@@ -36,7 +36,7 @@ from lab.processes import BenchmarkError, wait_until
 from oned.agent.protocol.gateways import Gateway
 
 IDLE_SECONDS = 10
-ROUNDS = 7
+ROUNDS = 10
 TRANSFER_BYTES = 256 << 20
 _BLOCK = 1 << 20
 _PLAIN = "198.51.100.99"
@@ -143,9 +143,11 @@ def measure(site: Site, count: int) -> None:
 
     guest = site.guest(1, 2)
     add_plain_router(site, guest)
-    rates = [
-        (download(site, guest, INTERNET), download(site, guest, ROUTER)) for _ in range(ROUNDS)
-    ]
+    rates = []
+    for turn in range(ROUNDS):  # Each goes first in turn, since that is faster on a busy machine.
+        order = (INTERNET, ROUTER) if turn % 2 else (ROUTER, INTERNET)
+        rate = {source: download(site, guest, source) for source in order}
+        rates.append((rate[INTERNET], rate[ROUTER]))
     ratios = sorted(translated / plain for translated, plain in rates)
     print(
         f"a download: {median(it for it, _ in rates):.1f} Gbit/s, {median(ratios):.2f} of plain"

@@ -70,8 +70,9 @@ def commands(gateway: Gateway) -> Iterator[str]:
         control = layout.control_link(name)
         yield f"link set dev {name} mtu {side['mtu']:d} up"
         yield f"link set dev {control} up"
-        # The route to the peer is on the inside, and nftables copies each message to the outside.
-        yield f"address replace {own} {f'peer {other}' if name == INSIDE else ''} dev {control}"
+        yield f"address replace {own}/32 dev {control}"
+        if name == INSIDE:  # nftables copies each message to the outside.
+            yield f"route replace {other} dev {control}"
         if (peer := gateway["peer"]) is not None:
             mac = layout.control_mac(gateway, peer, name)
             yield f"neigh replace {other} lladdr {mac} dev {control} nud permanent"
