@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from threading import Event, Thread
-from types import TracebackType
+from typing import Self
 
 _INTERVAL_SECONDS = 0.02
 
@@ -25,19 +25,17 @@ class Pauses:
         self._over = Event()
         self._thread = Thread(target=self._run)
 
-    def __enter__(self) -> Pauses:
+    def __enter__(self) -> Self:
         self._thread.start()
         try:
             self.wait_for_answers()
         except TimeoutError:
-            self.__exit__(None, None, None)
+            self.__exit__()
             raise
         self.longest = 0
         return self
 
-    def __exit__(
-        self, kind: type | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self._over.set()
         self._thread.join()
         self.longest = max(self.longest, time.monotonic() - self._answered_at)

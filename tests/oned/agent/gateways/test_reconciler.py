@@ -56,8 +56,11 @@ async def bench():
 async def test_a_gateway_has_its_bridge_for_as_long_as_it_exists(bench):
     assert await bench.keep(wanted(1)) == {"1": {"generation": "a", "role": "active", "reason": ""}}
     assert bench.links() == {
-        **{"onebr1": "", "eth1.1": "onebr1", "onegw1i": "onebr1"},
-        **{"br0": "", "onegw1o": "br0"},
+        "onebr1": "",
+        "eth1.1": "onebr1",
+        "onegw1i": "onebr1",
+        "br0": "",
+        "onegw1o": "br0",
     }
     neighbour = wanted(2, inside={**gateway(1)["inside"], "mac": "02:00:00:00:00:02"})
     await bench.keep(wanted(1), neighbour)
@@ -100,9 +103,9 @@ async def test_a_late_query_and_an_old_leader_change_nothing(bench):
 
 async def test_a_reboot_ends_all_and_a_report_shows_what_runs(bench):
     reports = bench.agent.reports(hypervisor="kvm", datastores=DATASTORES, interval_seconds=600)
-    assert "gateways" not in await anext(reports)
+    assert "gateways" not in await reports.__anext__()
     states = await bench.keep(wanted(1))
-    assert (await anext(reports))["gateways"] == states
+    assert (await reports.__anext__())["gateways"] == states
     await reports.aclose()
     bench.host.lose_power()
     bench.host.is_up = True
@@ -141,9 +144,9 @@ async def test_a_missing_uplink_is_the_gateways_failure_until_it_is_removed(benc
 async def test_a_dummy_host_confirms_and_reports_its_gateways():
     host = DummyConnection("node")
     reports = host.reports(hypervisor="dummy", datastores="", interval_seconds=600)
-    assert "gateways" not in await anext(reports)
+    assert "gateways" not in await reports.__anext__()
     result = await host.ask(query(1, [wanted(1), wanted(2, rank=1, peer=3)]))
-    states = (await anext(reports))["gateways"]
+    states = (await reports.__anext__())["gateways"]
     assert states == result["details"]["gateways"]
     assert [it["role"] for it in states.values()] == ["active", "standby"]
     await reports.aclose()
