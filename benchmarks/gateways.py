@@ -100,7 +100,7 @@ def download(site: Site, guest: Station, source: str) -> float:
     with listener.accept()[0] as server, ThreadPoolExecutor() as pool:
         server.settimeout(30)
         began, room = time.monotonic(), bytearray(_BLOCK)
-        pool.submit(lambda: [server.sendall(block) for _ in range(TRANSFER_BYTES // _BLOCK)])
+        pool.submit(list, map(server.sendall, [block] * (TRANSFER_BYTES // _BLOCK)))
         while left:
             left -= client.recv_into(room)
         return TRANSFER_BYTES * 8 / 1e9 / (time.monotonic() - began)

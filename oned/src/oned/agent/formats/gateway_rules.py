@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from oned.agent.gateways import layout
+from oned.agent.formats import gateway_layout as layout
 from oned.agent.protocol.gateways import INSIDE, OUTSIDE, Forward, Gateway
 
 _FAMILIES = {4: "ip", 6: "ip6"}

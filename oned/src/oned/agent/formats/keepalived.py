@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address, ip_interface
 
-from oned.agent.gateways import layout
+from oned.agent.formats import gateway_layout as layout
 from oned.agent.protocol.gateways import INSIDE, OUTSIDE, Gateway
 
 _PRIORITIES = (250, 230)

@@ -20,7 +20,7 @@ from oned.agent.execution.attempt import clock
 from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.facets.bridges import BRIDGES
 from oned.agent.facets.gateways import GATEWAYS
-from oned.agent.gateways import layout
+from oned.agent.formats import gateway_layout as layout
 from oned.agent.network.bridge import LinuxBridge, OpenVSwitch
 from oned.agent.protocol import Nic, Result
 from oned.agent.protocol.gateways import Gateway, KeepGateways, Status, port

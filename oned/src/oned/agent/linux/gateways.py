@@ -13,7 +13,7 @@ from ipaddress import ip_network
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.execution.attempt import clock
 from oned.agent.facets.gateways import Gateways
-from oned.agent.gateways import layout
+from oned.agent.formats import gateway_layout as layout
 from oned.agent.linux import bridges, programs
 from oned.agent.linux.keeper import mailbox
 from oned.agent.protocol.gateways import Gateway, Status

@@ -9,7 +9,7 @@ from typing import TypedDict
 
 from oned.agent.errors import Failed
 from oned.agent.formats import dnsmasq, gateway_rules, keepalived
-from oned.agent.gateways import layout
+from oned.agent.formats import gateway_layout as layout
 from oned.agent.linux.keeper import links, mailbox
 from oned.agent.linux.keeper.daemon import Daemon
 from oned.agent.linux.keeper.namespace import Namespace, run

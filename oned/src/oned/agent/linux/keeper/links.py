@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Iterator
 
-from oned.agent.gateways import layout
+from oned.agent.formats import gateway_layout as layout
 from oned.agent.linux.keeper.namespace import Namespace, ip, set_kernel
 from oned.agent.protocol.gateways import INSIDE, Gateway, port
 

@@ -13,7 +13,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 
 from oned.agent.errors import AgentError
-from oned.agent.gateways import layout
+from oned.agent.formats import gateway_layout as layout
 from oned.agent.gateways.guard import Guard, Surroundings
 from oned.agent.linux.keeper import mailbox
 from oned.agent.linux.keeper.instance import Instance

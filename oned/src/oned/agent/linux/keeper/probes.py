@@ -11,7 +11,7 @@ import struct
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from oned.agent.gateways import layout
+from oned.agent.formats import gateway_layout as layout
 from oned.agent.gateways.guard import Question
 from oned.agent.protocol.gateways import Gateway
 
