@@ -112,6 +112,7 @@ VALUES: dict[str, Sequence[object]] = {
     **dict.fromkeys(("zone.bodies object", "zone.setbody object"), ("vm",)),
     "system.find list": tuple(f"one.{it}pool.info" for it in ("vm", "image", "template", "user")),
     "system.find where": ("UID=2&UID=3&UID=4", "ID=0&ID=1&ID=2", "NAME={name}"),
+    "vmpool.showbacktotals by": ("user", "group"),
     "zone.purge data": ("done",),
     **dict.fromkeys(("zone.audit after", "zone.audit since"), ("0",)),
     **dict.fromkeys(("zone.audit until", "zone.audit username"), ("",)),

@@ -15,7 +15,7 @@ from tests.oned.resources.support.decisions import METHODS
 WITHOUT_OPERATION = {
     *("chmod", "chown", "lock", "unlock", "rename", "update", "save", "disksnapshotrename"),
     *("schedadd", "schedupdate", "scheddelete", "vmgroupadd", "vmgroupdel"),
-    "priority",
+    *("priority", "addforward", "delforward"),
 }
 HANDWRITTEN = {
     "vm": {"exec": "exec", "retryexec": "exec-retry", "save": "save"},

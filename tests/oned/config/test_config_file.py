@@ -57,7 +57,8 @@ def test_shipped_file_gives_every_attribute():
         if hasattr(setting, "settings"):
             items = {item.metadata[METADATA].name for item in fields(setting.settings)}
             only_for_upgrades = {"ALLOW_HTTP", "ENCRYPT"}
-            assert set(given.vector(setting.name)) == items - only_for_upgrades
+            no_default = {"SNAPSHOT_COST"}
+            assert set(given.vector(setting.name)) == items - only_for_upgrades - no_default
 
 
 def test_empty_file_gives_the_defaults():

@@ -162,6 +162,7 @@ def virtual_machines(zone):
     zone("vmpool.accounting", -2, -1, -1)
     zone.admin("vmpool.calculateshowback", -1, -1, -1, -1)
     zone("vmpool.showback", -2, -1, -1, -1, -1)
+    zone("vmpool.showbacktotals", "user", -2, -1, -1, -1, -1)
     for name in ("cost", "overview", "health", "activity", "recent-activity"):
         zone.view(name)
     zone.view("activity", id=vm)
@@ -407,7 +408,7 @@ def hooks(zone):
     common(zone, "hook", hook, ADMIN)
 
 
-@covers("cluster host", "hosts host host-graphs zone")
+@covers("cluster host", "hosts host host-graphs zone receivers")
 def clusters_and_hosts(zone):
     cluster, lan = zone.admin("cluster.allocate", "c"), network(zone, 0)
     zone.admin("cluster.update", cluster, f"ONE_DRS=[POLICY=balance] {filler()}", 1)
@@ -419,7 +420,7 @@ def clusters_and_hosts(zone):
     for method in ("ha", "optimize", "planexecute", "plandelete"):
         with suppress(Refused):
             zone.admin(f"cluster.{method}", cluster)
-    for name in ("hosts", "host", "host-graphs", "zone"):
+    for name in ("hosts", "host", "host-graphs", "zone", "receivers"):
         zone.view(name, id=1)
     zone.admin("host.monitoring", 1)
     zone.admin("hostpool.monitoring", -1)

@@ -80,8 +80,8 @@ def _highest(call: Call) -> list[Decimal]:
     # Untracked: a price that changes meanwhile could as well have changed after the call.
     query = rows.loose(
         PRICED.name,
-        "SELECT DISTINCT cpu_cost, memory_cost, disk_cost FROM priced_templates"  # noqa: S608
-        f" CROSS JOIN {kind.table} USING (oid) WHERE {usable.sql or 1}",
+        f"SELECT DISTINCT cpu_cost, memory_cost, disk_cost FROM {kind.table}"  # noqa: S608
+        f" CROSS JOIN priced_templates USING (oid) WHERE {usable.sql or 1}",
     )
     found = call.reader.rows(*query(*usable.parameters))
     return [
