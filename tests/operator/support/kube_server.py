@@ -176,6 +176,7 @@ class KubeServer:
             level = report["level"]
             report["level"] = level and {**level, "held": level["is_held"]}
             report["fitness"] = self.world.overview(name)
+            report["receivers"] = dict(report["receivers"])
             return web.json_response({**report, "database": "ok", "certificates": certificates})
         if subresource == ["log"]:
             if "previous" in request.query and not any(
