@@ -10,7 +10,7 @@ from oned.cli.programs.oneshowback import PROGRAM, TOTAL_COLUMNS
 from oned.cli.toolkit import layouts, reports
 from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import document_options
-from oned.cli.toolkit.tables import ListOptions, Table, list_options
+from oned.cli.toolkit.tables import ListOptions, list_options
 lazy from oned.cli.toolkit.documents import print_document
 lazy from oned.cli.toolkit.session import Session
 
@@ -79,7 +79,7 @@ def totals(
     **given: str | None,
 ) -> None:
     """List the total cost of each user or group, by month."""
-    table = Table(TOTAL_COLUMNS)
+    table = layouts.read("oneshowback-totals", options.layout, TOTAL_COLUMNS)
 
     def fetch() -> _Element:
         """Fetch the totals of the period, and apply the filter options."""
