@@ -249,8 +249,10 @@ def virtual_routers(zone):
         for vm in range(VMS_MAX):
             zone.running(vm)
         zone(f"vrouter.{method}", router, argument)
-    gateway(zone)
     common(zone, "vrouter", router)
+    for vm in range(VMS_MAX):  # Their orders end together, which must be metered too.
+        zone.until("vm", vm, "STATE=6")
+    gateway(zone)
 
 
 def gateway(zone):

@@ -297,6 +297,16 @@ def test_times_from_the_future_are_limited_when_read_and_not_rewritten(cloud):
     assert listed(cloud, "UNAME MONTH HOURS", "vmpool.showback", -2, *ALWAYS) == bills
 
 
+def test_a_record_keeps_the_labels_and_the_shortest_attributes_that_fit(cloud):
+    cloud.start()
+    text = f"LABELS={'l' * 17_000} A={'a' * 8000} B=[X={'b' * 7000}] C={'c' * 4000} C={'c' * 5000}"
+    cloud.admin("vm.update", 0, TemplateArgument.parse(text), 0)
+    after(cloud, 2, "chown", 0, 0, 0)
+    cloud.admin("vm.update", 0, TemplateArgument.parse("D=d"), 0)
+    answer = "".join(cloud.admin("vmpool.accounting", -2, -1, -1).parts())
+    assert [it for it in ("LABELS", "A", "B", "C") if f"<{it}>" in answer] == ["LABELS", "A", "B"]
+
+
 def test_a_record_keeps_the_user_template_of_its_time(cloud):
     cloud.start()
     text = f'CENTER=a LARGE={"x" * 20_000} PIN=1234 USER_INPUTS=[PIN="M|password|Your PIN"]'

@@ -202,6 +202,10 @@ class Draft:
         edited = self._objects.get((model, oid))
         return self.update(self.call.load(model, oid)) if edited is None else cast("T", edited)
 
+    def edited[T: PoolObject](self, model: type[T], oid: int) -> T | None:
+        """Return an object if this draft stores it, without loading it otherwise."""
+        return cast("T | None", self._objects.get((model, oid)))
+
     def update[T: PoolObject](self, found: T) -> T:
         """Mark a loaded object to be stored at commit, and return it. It may still be modified.
 

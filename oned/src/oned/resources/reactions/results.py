@@ -25,6 +25,7 @@ from oned.resources.images import adoption, backups, snapshots
 from oned.resources.markets import keys
 from oned.resources.markets.model import App
 from oned.resources.reactions.fencing import jobs
+from oned.resources.vms import batches
 from oned.resources.vms.backups import encryption, transfer
 from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.domain import graphics
@@ -51,9 +52,13 @@ def finish(call: Call, sent: OpenOrder, result: Result) -> None:
 
 
 def finish_all(call: Call, answered: Sequence[tuple[OpenOrder, Result]]) -> None:
-    """Apply the results of several orders and close them, in one transaction."""
+    """Apply the results of several orders and close them, in one transaction.
+
+    Raises:
+        Busy: their VMs are too large for one decision.
+    """
     with Draft(call) as draft:
-        for sent, result in answered:
+        for _, (sent, result) in batches.bounded(draft, [(it[0].oid, it) for it in answered]):
             message = xml.printable(result.get("message", result["outcome"]))
             close = _FINISHERS.get(sent.kind, _finish_image)
             close(draft, sent, {**result, "message": message})

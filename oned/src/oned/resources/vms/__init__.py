@@ -17,6 +17,7 @@ Begin with ``model``, and then read ``lifecycle`` and one module of ``operations
 Each entry below imports only those above it.
 
 model              a VM as it is stored
+batches            bounds a decision that changes several VMs
 origin             the template and the other input from which a VM is created
 callers            the users in whose name the leader acts
 attributes         the type of each attribute of a VM's template

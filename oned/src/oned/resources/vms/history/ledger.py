@@ -3,7 +3,6 @@
 The row has the VM's owner and size during that stay. It never changes once the record has ended.
 """
 
-from collections import Counter
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -14,7 +13,7 @@ from oned.model.tables.table import Table
 from oned.resources.vms.history import spans
 from oned.resources.vms.history.spans import NEVER, OPEN_SCALE, SPANS
 from oned.resources.vms.model import HistoryRecord, Vm
-from oned.template import Template, Vector
+from oned.template import Attribute, Template, Vector
 
 KEPT = (
     *("CPU", "CPU_COST", "DISK", "DISK_COST", "MEMORY", "MEMORY_COST", "NIC", "NIC_ALIAS", "PCI"),
@@ -107,16 +106,26 @@ def _recorded(template: Template) -> Template:
     inputs are left out, because their owner could not remove them from a record.
     """
     inputs = template.vector("USER_INPUTS") or Vector({})
-    sizes: Counter[str] = Counter()
+    exempt = {"LABELS", *(name for name in inputs if "|password" in inputs[name].lower())}
+    sizes = dict.fromkeys(template.names(), 0)
     for attribute in template:
-        if attribute.name != "LABELS" and "|password" not in inputs.get(attribute.name, "").lower():
-            sizes[attribute.name] += len(Template.stored([attribute]).to_text())
+        sizes[attribute.name] += _size(attribute)
     kept = {"LABELS"}
     total = 0
-    for name, size in reversed(sizes.most_common()):
-        if (total := total + size) <= _USER_TEMPLATE_MAX:
+    for name in sorted(sizes, key=sizes.__getitem__):
+        if name not in exempt:
+            if (total := total + sizes[name]) > _USER_TEMPLATE_MAX:
+                break
             kept.add(name)
     return Template.stored([attribute for attribute in template if attribute.name in kept])
+
+
+def _size(attribute: Attribute) -> int:
+    """Estimate the characters of an attribute as ``NAME="value"``, without rendering it."""
+    name, value, _ = attribute
+    if isinstance(value, str):
+        return len(name) + len(value) + 3
+    return len(name) + 3 + sum([len(key) + len(text) + 7 for key, text in value.items()])
 
 
 def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
