@@ -6,6 +6,7 @@ The *loops* are background tasks, such as the scheduler and the host monitor.
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
+from itertools import batched
 from typing import Any, cast
 
 from oned.agent.protocol import Query, Report, Result, Token
@@ -70,17 +71,20 @@ from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups.moves import MOVES
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.guest.guest_commands import RUNNING
+from oned.resources.vms.ha import guarded_hosts
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
 from oned.resources.vms.steps.migration.tables import MARKS
+from oned.transactions import slicing
 from oned.transactions.changes import Changes
 
 _HOSTS = Host.KIND.table
 _DATASTORES = Datastore.KIND.table
 _VMS = Vm.KIND.table
 _IMAGES = Image.KIND.table
+_QUEUED_TOGETHER = 64
 
 FOLLOWED = frozenset(
     {
@@ -129,6 +133,7 @@ class _Leadership:
 
         ``load`` starts the loops.
         """
+        self._changes = changes
         self._database = changes.services.database
         self._tasks = tasks
         self._offers = Offers()
@@ -179,9 +184,11 @@ class _Leadership:
         loops.
 
         It yields to the event loop after each order, host and datastore, so that Raft is not
-        delayed.
+        delayed. The logins follow this sequence: hosts with open orders, guarded hosts, the rest.
         """
         for table, column in ((orders.TABLE, "name"), (_HOSTS, "oid"), (_DATASTORES, "oid")):
+            if table == _HOSTS:
+                await self._queue_guarded_hosts()
             body_of = rows.select(table, "body", by=column)
             for (key,) in self._database.reader.rows(f"SELECT {column} FROM {table}"):  # noqa: S608
                 for (body,) in self._database.reader.rows(*body_of(key)):
@@ -216,6 +223,17 @@ class _Leadership:
         self._markets.load()
         self._planner.load()
         self._data_migrator.resume()
+
+    async def _queue_guarded_hosts(self) -> None:
+        """Put the hosts whose VMs would be restarted into the login queue.
+
+        Only a login shows that such a host has failed or rebooted.
+        """
+        targets = await slicing.finish(self._changes.read(guarded_hosts.find))
+        for some in batched(targets, _QUEUED_TOGETHER, strict=False):
+            for target in some:
+                self.links.queue(target)
+            await asyncio.sleep(0)
 
     def changed(self, change: RowChange) -> None:  # noqa: C901, PLR0912  # one for each table
         """Pass a row change to the loops that depend on its table."""

@@ -3,7 +3,8 @@
 A *host link* is one attempt to connect, and the connection that results. A *link target* is a
 host's name and its driver.
 
-A new leader's first logins to hosts wait in a rate-limited *login queue*, unless they are urgent.
+A new leader's first logins to hosts wait in a rate-limited *login queue*, unless they are urgent,
+as for an open order. Hosts whose VMs would be restarted are put into that queue first.
 """
 
 import asyncio
@@ -36,8 +37,9 @@ machine may be known by two names: as a host and in a BRIDGE_LIST."""
 BACKGROUND_SECONDS = 0.011
 """The interval between a new leader's first logins to hosts that have no urgent work.
 
-It lets 1,250 hosts report within 20 seconds. A shorter one would leave clients less of the event
-loop.
+The queue alone takes 14 seconds for 1,250 hosts, and their reports take longer: each host costs a
+new leader about 13 ms of CPU time. So a shorter interval would gain little, and would leave clients
+less of the event loop.
 """
 DUMMY_SECONDS = 0.003
 """The same for dummy hosts, which need no login, but would all report in the same instant."""
@@ -102,13 +104,7 @@ class Links:
             Unreachable: the connection failed or the block timed out. Callers may retry
                 immediately, because the backoff is applied here.
         """
-        link = self._links.get(target)
-        if link is None:
-            link = self._links[target] = _Link(is_queued=target not in self._attempted)
-            self._attempted.add(target)
-            self._open(target, link, can_wait=can_wait)
-        elif link.is_queued and not can_wait:
-            self._open(target, link, can_wait=False)
+        link = self._link(target, can_wait=can_wait)
         link.users += 1
         try:
             await link.tried.wait()
@@ -123,6 +119,10 @@ class Links:
             raise Unreachable(str(error) or f"{target.host} does not answer in time") from error
         finally:
             link.users -= 1
+
+    def queue(self, target: Target) -> None:
+        """Put a host into the login queue now, ahead of those that ``to`` is asked for later."""
+        self._link(target, can_wait=True)
 
     async def ask(self, target: Target, query: Query, uid: int, factor: float = 1) -> Result:
         """Run a query on a host within the concurrency limit of user ``uid``, and return its
@@ -183,6 +183,17 @@ class Links:
         self.is_closed = True
         for target, link in list(self._links.items()):
             self._drop(target, link)
+
+    def _link(self, target: Target, *, can_wait: bool) -> _Link:
+        """Return a host's link, and start to connect if it has none. See ``to``."""
+        link = self._links.get(target)
+        if link is None:
+            link = self._links[target] = _Link(is_queued=target not in self._attempted)
+            self._attempted.add(target)
+            self._open(target, link, can_wait=can_wait)
+        elif link.is_queued and not can_wait:
+            self._open(target, link, can_wait=False)
+        return link
 
     def _open(self, target: Target, link: _Link, *, can_wait: bool) -> None:
         """Start or restart the task that connects a link.
