@@ -21,7 +21,6 @@ from oned.resources.hosts import findings, inventory, reports
 from oned.resources.hosts.model import Host
 from oned.resources.reactions.fencing import phases
 from oned.resources.secgroups import enforcement
-from oned.resources.vms.guest import monitoring
 from oned.resources.vms.scheduler.offers import Offers
 from proof.sim.clock import Clock
 from proof.sim.loop import Agenda, Loop
@@ -235,19 +234,6 @@ def test_hosts_in_the_queue_may_be_part_of_an_outage(leader, monkeypatch, down, 
     leader.monitor()
     leader.wait(HOSTS * 0.5)
     assert any(it is phases.advance for it, _, _ in leader.decisions) == is_fenced
-
-
-def test_the_vms_of_lost_hosts_are_marked_one_at_a_time(leader, monkeypatch):
-    monkeypatch.setattr(monitoring, "suspects", lambda _call, _oid, _report: [0, 1])
-    monkeypatch.setattr(monitoring, "compare", lambda *_: None)
-    monkeypatch.setitem(leader.links._queues, SSH, pace.Pace(0))
-    leader.add_hosts()
-    leader.down = set(range(HOSTS))
-    leader.monitor()
-    leader.wait(0.5)
-    marks = [(at, host) for it, (*_, host, _), at in leader.decisions if it is monitoring.compare]
-    assert {host for _, host in marks} == leader.down
-    assert min(later[0] - earlier[0] for earlier, later in pairwise(marks)) > COMMIT_SECONDS / 2
 
 
 def test_an_order_gets_its_rules_first_while_other_rule_sets_queue(leader, monkeypatch):

@@ -12,7 +12,7 @@ Begin with ``controller``, which starts the loops as ``tasks`` in each term. ``s
 - orders: ``sender``, ``recorder``, ``batcher``, ``slots``, ``links``, ``pace``, ``drivers``,
   ``group_locks``
 - hosts: ``monitor``, ``checker``, ``examination``, ``host_fencing``, ``evacuator``, ``firewalls``,
-  ``journal_cleaner``, ``key_remover``
+  ``lost_vms``, ``journal_cleaner``, ``key_remover``
 - placement: ``scheduler``, ``rescheduler``, ``planner``
 - queued work: ``backups``, ``scheduled_actions``, ``guest_commands``, ``network_updater``,
   ``hook_runner``, ``records``

@@ -5,8 +5,9 @@ import asyncio
 import structlog
 
 from oned.base.errors import NotLeader
+from oned.controller.lost_vms import LostVms
+from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
-from oned.resources.vms.guest import monitoring
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
@@ -16,9 +17,11 @@ _log = structlog.get_logger()
 
 
 class Evacuator:
-    def __init__(self, changes: Changes, offers: Offers) -> None:
+    def __init__(self, changes: Changes, offers: Offers, tasks: Tasks) -> None:
         self._changes = changes
         self._offers = offers
+        self._lost_vms = LostVms(changes, tasks)
+        """Separate from the monitor's queue, in which fencing must not wait."""
 
     async def run(self, host_id: int) -> int:
         """Try once to restart each VM of a fenced host elsewhere, and return how many are stranded.
@@ -40,8 +43,7 @@ class Evacuator:
                 _log.exception("a VM is not restarted, and is tried again", vm=oid)
             await asyncio.sleep(0)
         # An offline host has no monitor that would mark the rest as unknown.
-        for oid in self._changes.read(monitoring.suspects, host_id, None):
-            await self._changes.decide(monitoring.compare, oid, host_id, None)
+        await self._lost_vms.mark(host_id)
         return stranded
 
     async def _move(self, oid: int) -> None:

@@ -76,7 +76,7 @@ class HostFencer:
         self._now = changes.services.sources.now
         self._reports = changes.services.observed.hosts
         self._silence = Silence(changes.services.config.ha.fence_delay_seconds)
-        self._evacuator = Evacuator(changes, offers)
+        self._evacuator = Evacuator(changes, offers, tasks)
         self._members: dict[int, _Member] = {}
         self._clusters: defaultdict[int, set[int]] = defaultdict(set)
         self._next_review: dict[int, float] = {}

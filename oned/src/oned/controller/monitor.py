@@ -15,6 +15,7 @@ from oned.controller import comparer
 from oned.controller.drivers.interface import Silent, Unreachable
 from oned.controller.host_fencing import HostFencer
 from oned.controller.links import Links
+from oned.controller.lost_vms import LostVms
 from oned.controller.tasks import Tasks
 from oned.model import comparison
 from oned.model.access.callers import SERVER
@@ -106,8 +107,7 @@ class Monitor:
         """VMs whose last order may be newer than their host's report, each with the ``_closed``
         list that has that order."""
         self._refreshing: dict[int, asyncio.Event] = {}
-        self._losing = asyncio.Lock()
-        """Held to mark the VMs of a lost host, so that many lost hosts do not delay the others."""
+        self._lost_vms = LostVms(changes, tasks)
 
     def follow_host(self, oid: int, host: Host | None) -> None:
         """Cache a changed host (None if deleted), and start or stop monitoring it as needed.
@@ -289,21 +289,23 @@ class Monitor:
         await asyncio.sleep(after_seconds)
         await self._changes.decide(reports.record_error, oid, reason)
         self._end_refresh(oid)
-        async with self._losing:
-            for vm_id in self._changes.read(monitoring.suspects, oid, None):
-                await self._changes.decide(monitoring.compare, vm_id, oid, None)
+        await self._lost_vms.mark(oid)
 
     async def _compare(self, oid: int) -> None:
         """Order an inspection of each VM whose state disagrees with the last report of host
         ``oid``.
 
-        It also updates the ERROR of halted VMs. Without a report, it does nothing.
+        If the host cannot list its domains, its running VMs become UNKNOWN instead. It also updates
+        the ERROR of halted VMs. Without a report, it does nothing.
         """
         if oid in self._reports:
             _, report = self._reports[oid]
-            vms = self._watched[oid].host.vms
-            for vm_id in self._changes.read(monitoring.differing, vms, report):
-                await self._changes.decide(monitoring.compare, vm_id, oid, report)
+            if monitoring.is_lost(report):
+                await self._lost_vms.mark(oid)
+            else:
+                vms = self._watched[oid].host.vms
+                for vm_id in self._changes.read(monitoring.differing, vms, report):
+                    await self._changes.decide(monitoring.compare, vm_id, oid, report)
             await self._compare_halts(oid, report)
 
     async def _compare_halts(self, oid: int, report: Report) -> None:

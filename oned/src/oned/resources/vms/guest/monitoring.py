@@ -11,7 +11,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.vm_states import State
 from oned.resources.hosts import outlines
-from oned.resources.vms import lifecycle
+from oned.resources.vms import batches, lifecycle
 from oned.resources.vms.lifecycle import engine, store, work
 from oned.resources.vms.model import Vm
 
@@ -49,18 +49,35 @@ def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
     If the host is lost, a RUNNING VM becomes UNKNOWN instead. A VM that is read-only or has left
     ``host_id`` is skipped. One with an open operation is inspected only if its boot has failed.
     """
-    vm = call.load(Vm, oid)
-    if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
-        return
-    machine = work.machine(call, vm)
-    if not _differs(vm.lifecycle_state, report, machine["domain"], machine["uuid"]):
-        return
-    with Draft(call) as draft:
-        if _is_lost(report):
-            with engine.transition(store.load(draft, draft.update(vm)), "host lost"):
-                vm.state, vm.lcm_state = State.UNKNOWN.value
-        else:
+    if is_lost(report):
+        mark_lost(call, [(oid, host_id)])
+    elif _is_watched_on(vm := call.load(Vm, oid), host_id):
+        machine = work.machine(call, vm)
+        if not _differs(vm.lifecycle_state, report, machine["domain"], machine["uuid"]):
+            return
+        with Draft(call) as draft:
             _inspect(draft, vm)
+
+
+def mark_lost(call: Call, vms: Iterable[tuple[int, int]]) -> None:
+    """Make RUNNING VMs UNKNOWN. ``vms`` has the ID of each, and that of its lost host.
+
+    A VM that is gone, is read-only or has left that host is skipped.
+
+    Raises:
+        Busy: the VMs are too large for one decision.
+    """
+    with Draft(call) as draft:
+        for oid, host_id in batches.bounded(draft, vms):
+            vm = Vm.load(call.reader, oid)
+            if vm and vm.lifecycle_state is State.RUNNING and _is_watched_on(vm, host_id):
+                with engine.transition(store.load(draft, draft.update(vm)), "host lost"):
+                    vm.state, vm.lcm_state = State.UNKNOWN.value
+
+
+def _is_watched_on(vm: Vm, host_id: int) -> bool:
+    """Return True if a VM is on this host, and is not read-only."""
+    return not vm.read_only and vm.lifecycle_state.is_on_host and vm.current_history.hid == host_id
 
 
 def _inspect(draft: Draft, vm: Vm) -> None:
@@ -80,7 +97,7 @@ def _inspect(draft: Draft, vm: Vm) -> None:
             engine.recover(run, success=False)  # it has failed, unless the host finds it running
 
 
-def _is_lost(report: Report | None) -> bool:
+def is_lost(report: Report | None) -> bool:
     """Return True if the host is unreachable, or a problem keeps it from listing its domains."""
     return report is None or (report["domains"] is None and bool(report["problems"]))
 
@@ -91,7 +108,7 @@ def _differs(state: State, report: Report | None, domain: str, uuid: str | None)
     A ``uuid`` of None matches the domain by name alone. For a lost host only RUNNING disagrees, and
     for any other host UNKNOWN always does.
     """
-    if report is None or _is_lost(report):
+    if report is None or is_lost(report):
         return state is State.RUNNING
     if state is State.UNKNOWN:
         return True
