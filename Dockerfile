@@ -30,6 +30,10 @@ RUN python3 -m venv --without-pip /opt/onezone \
 COPY oned/pyproject.toml oned/hatch_build.py oned/README.md oned/LICENSE /src/
 COPY oned/src /src/src
 COPY docs /docs
+COPY examples /examples
+COPY charts/onezone-operator/files /charts/onezone-operator/files
+COPY benchmarks/results /benchmarks/results
+COPY CHANGELOG.md SECURITY.md /
 RUN /opt/build/bin/pip wheel --no-build-isolation --no-deps -w /src/dist /src \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --no-deps /src/dist/*.whl
 

@@ -1,8 +1,9 @@
-"""An administrator reads the manual, and follows its links."""
+"""An administrator reads the manual, searches it, and follows its links."""
 
 import pytest
 from playwright.sync_api import expect
 
+from lab.history import ROOT
 from oned.manual import pages
 
 pytestmark = pytest.mark.integration
@@ -36,3 +37,37 @@ def test_advice_links_to_the_page_that_it_cites(demo, visit):
         ["oned pki renew", None],
         ["the manual (tls)", "#/manual?page=tls&section=undo"],
     ]
+
+
+def test_pictures_linked_files_and_the_search(demo, visit):
+    admin = visit(demo.url, demo.session)
+    page = admin.page
+    for name, count in (("failure-modes", 1), ("how-to/console", 4)):
+        admin.go(f"manual?page={name}", pages.title(pages.find(name)))
+        expect(page.locator("article img")).to_have_count(count)
+        for picture in page.locator("article img").all():
+            assert picture.evaluate("(it) => it.decode().then(() => it.naturalWidth)") > 0
+    admin.inspect("manual-pictures")
+
+    page.get_by_role("link", name="add an Ingress").click()
+    expect(page.locator("h1")).to_have_text("examples/console.yaml")
+    admin.sees("kind: OneZone", "article pre")
+    with page.expect_download() as download:
+        page.get_by_role("link", name="Download").click()
+    assert download.value.suggested_filename == "console.yaml"
+    assert download.value.path().read_text() == (ROOT / "examples/console.yaml").read_text()
+
+    box, first = page.get_by_label("Search the manual"), page.locator("article a").first
+    box.press_sequentially("node")
+    expect(first).to_have_text(pages.title("how-to/add-a-host"))
+    expect(box).to_be_focused()
+    admin.inspect("manual-search")
+    box.fill("xyzzy")
+    admin.sees("No page has all of these words")
+    box.fill("split brain")
+    expect(first).to_have_text(pages.title("how-to/failover"))
+    first.click()
+    admin.sees("causes no split brain")
+    page.go_back()
+    expect(page.locator("h1")).to_have_text("Search results")
+    expect(box).to_have_value("split brain")

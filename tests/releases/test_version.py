@@ -14,7 +14,7 @@ from hatchling.builders.wheel import WheelBuilder
 
 from lab import history
 from oned import __version__
-from oned.manual import pages
+from oned.manual import attachments, pages
 from oned.model.tables.levels import LATEST
 from onezone_operator.config import Settings
 from onezone_operator.models.version import Version
@@ -111,5 +111,7 @@ def test_wheels_contain_the_manual_also_if_built_from_the_sdist(tmp_path, wheel_
     source = Path(sdist.removesuffix(".tar.gz"))
     for project in (ROOT / "oned", source):
         with zipfile.ZipFile(wheel_of(project)) as wheel:
-            names = [name for name in wheel.namelist() if name.startswith("oned/manual/docs/")]
-        assert sorted(names) == sorted(f"oned/manual/docs/{page}.md" for page in pages.paths())
+            names = [it for it in wheel.namelist() if re.match(r"oned/manual/(?!\w+\.py$)", it)]
+        wanted = [f"docs/{page}.md" for page in pages.paths()]
+        wanted += [name for name, file in attachments.installed().items() if file.is_file()]
+        assert sorted(names) == sorted(f"oned/manual/{name}" for name in wanted)

@@ -11,6 +11,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from oned.manual import attachments
 from tools import commands
 from tools.artifacts import wheels
 
@@ -69,6 +70,7 @@ def sources(target: str) -> list[Path]:
     if target == "oned":
         pages = set(root.glob("docs/**/*.md")) - set(root.glob("docs/development/**/*.md"))
         files += [root / "oned" / "hatch_build.py", *pages]
+        files += [path for path in attachments.collect(root).values() if path.is_file()]
     return sorted(path for path in files if path.suffix != ".pyc" and ".egg-info" not in str(path))
 
 

@@ -1,10 +1,12 @@
 """Pages are found, parsed and laid out, and ``onezone manual`` prints them without a zone."""
 
+import re
+
 import pytest
 from click.testing import CliRunner
 
 from oned.cli.programs.onezone.manual import manual
-from oned.manual import outline, pages, plain_text
+from oned.manual import attachments, outline, pages, plain_text
 from oned.manual.outline import Element
 
 
@@ -43,6 +45,9 @@ def test_repeated_headings_are_numbered():
         ("#here", {"page": "how-to/tls", "section": "here"}),
         ("../runbooks/", {"page": "runbooks/README", "section": ""}),
         ("https://example.org/a", {"href": "https://example.org/a"}),
+        ("../../examples/console.yaml", {"file": "examples/console.yaml", "section": ""}),
+        ("../../CHANGELOG.md#080", {"file": "CHANGELOG.md", "section": "080"}),
+        ("../../examples/../pyproject.toml", None),
         ("../development/tests.md", None),
         ("../../README.md", None),
         ("//example.org", None),
@@ -62,6 +67,49 @@ def test_html_never_becomes_an_element():
         Element("p", {}, ["<script>a()</script>"]),
         Element("p", {}, ["<zone>", "-tls [a](javascript:b)"]),
     ]
+
+
+def test_a_picture_is_an_element_only_if_it_is_installed():
+    markdown = '<img src="../images/console.png" width="9" alt="A" onerror="b">\n\n'
+    markdown += "![B](../images/failover.svg) ![C](https://example.org/c.png)"
+    first, second = outline.parse_text(markdown, "how-to/tls")
+    picture = {"file": "docs/images/console.png", "alt": "A", "width": "9"}
+    assert first.children == [Element("img", picture, [])]
+    assert text(markdown) == "[Picture: A]\n\n[Picture: B] C"
+    assert second.children[0].attributes["file"] == "docs/images/failover.svg"
+
+
+def test_only_what_is_for_developers_is_linked_but_not_installed():
+    for_developers = ("docs/development/", "ARCHITECTURE.md", "CONTRIBUTING.md", "oned/", "proof/")
+    linked = {
+        attachments.resolve(reference, f"docs/{path}.md")
+        for path in pages.paths()
+        for reference in re.findall(r'(?:\]\(|src=")(?!https?:)([^)"#]+)', pages.read(path))
+    }
+    missing = {it for it in linked if not (pages.find(it) or pages.find(f"{it}/README"))}
+    assert {it for it in missing if not it.startswith(for_developers)} <= {*attachments.installed()}
+
+
+def test_each_attachment_is_a_picture_or_a_page_with_a_title():
+    for name in filter(attachments.is_readable, attachments.installed()):
+        title, *blocks = outline.parse_attachment(name)
+        assert (title.tag, bool(blocks)) == ("h1", True), name
+
+
+def test_the_image_is_built_with_all_attachments():
+    root = attachments.repository()
+    copied = re.findall(r"(?m)^COPY (.+) /\S*$", (root / "Dockerfile").read_text())
+    sent = (root / ".dockerignore").read_text().split()
+    for place in (it.removesuffix("/images") for it in attachments.PLACES):
+        assert place in " ".join(copied).split()
+        assert f"!{place}" in sent
+
+
+def test_the_command_prints_a_linked_file_as_it_is():
+    name = "examples/cloud/team.yaml"
+    assert "[manual examples/cloud]" in run("fixtures").stdout
+    assert f"[manual {name}]" in run("examples/cloud").stdout
+    assert run(name).stdout == (attachments.repository() / name).read_text()
 
 
 def test_a_line_break_in_a_cell_is_no_text():
@@ -105,6 +153,14 @@ def test_the_command_prints_a_page_or_a_section():
 def test_words_match_keywords_and_else_the_text():
     assert [hit[0] for hit in pages.search(["vmotion"])] == ["how-to/migrate-vms"]
     assert ("reference/problems", "", "Standing problems") in pages.search(["vm_unplaced"])
+
+
+@pytest.mark.parametrize(
+    ("words", "guide"),
+    [("node", "add-a-host"), ("split brain", "failover"), ("Split-Brain", "failover")],
+)
+def test_other_products_words_find_the_guide_first(words, guide):
+    assert pages.search(words.split())[0][0] == f"how-to/{guide}"
 
 
 def test_the_command_lists_pages():

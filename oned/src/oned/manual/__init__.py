@@ -1,7 +1,8 @@
 """Provides the manual that is installed with the programs.
 
-``pages`` finds the Markdown files, ``outline`` parses one into a tree, and ``plain_text`` lays that
-tree out for a terminal. The web console builds its elements from the same tree.
+``pages`` finds the Markdown files, and ``attachments`` the files that they link to. ``outline``
+parses a page into a tree, and ``plain_text`` lays that tree out for a terminal. The web console
+builds its elements from the same tree.
 """
 
 

@@ -10,6 +10,8 @@ from collections.abc import Iterable, Sequence
 from functools import cache
 from pathlib import Path
 
+from oned.manual import attachments
+
 FOLDERS = {
     "tutorial": "Tutorials",
     "how-to": "Guides",
@@ -30,11 +32,8 @@ _LINK = re.compile(r"\[([^]]*)\]\([^)]*\)")
 
 @cache
 def _files() -> dict[str, Path]:
-    """Map each page's path to its file. An editable installation reads those of the checkout."""
-    package = Path(__file__).parent
-    root = package / "docs"
-    if not root.is_dir():
-        root = package.parent.parent.parent.parent / "docs"
+    """Map each page's path to its file."""
+    root = attachments.repository() / "docs"
     files = list(root.glob(f"{CONTENTS}.md"))
     for folder in FOLDERS:
         files += sorted((root / folder).rglob("*.md"), key=lambda file: (len(file.parts), file))
@@ -73,6 +72,11 @@ def short_name(path: str) -> str:
     return next(name for name in endings if find(name) == path)
 
 
+def folder_of(path: str) -> str:
+    """Return the heading of a page's folder."""
+    return FOLDERS.get(path.partition("/")[0], "Contents")
+
+
 def read(path: str) -> str:
     """Return a page's Markdown."""
     return _files()[path].read_text(encoding="utf-8")
@@ -96,6 +100,18 @@ def headings(path: str) -> dict[str, str]:
     return dict(zip(anchors(texts), texts, strict=True))
 
 
+@cache
+def _summary(path: str) -> tuple[str, str, list[tuple[str, str]]]:
+    """Return a page's title, its keywords, and the anchors and headings of its sections."""
+    (_, first), *sections = headings(path).items() or [("", path)]
+    return first, keywords_of(read(path)), sections
+
+
+def title(path: str) -> str:
+    """Return a page's title."""
+    return _summary(path)[0]
+
+
 def keywords_of(markdown: str) -> str:
     """Return the words by which people look for a page, which a comment at its end lists."""
     return " ".join(_KEYWORDS.findall(markdown))
@@ -113,20 +129,20 @@ def search(words: Sequence[str]) -> list[tuple[str, str, str]]:
         re.compile(rf"(?:(?<![^\W_])|(?<=[a-z])(?=[A-Z]))(?i:{re.escape(word)})") for word in words
     ]
     hits = []
-    mentions = []
     for path in paths():
-        (_, title), *sections = headings(path).items() or [("", path)]
-        text = read(path)
-        if all(pattern.search(text) for pattern in patterns):
-            mentions.append((path, "", title))
-        subject = f"{path} {title} {keywords_of(text)}"
+        first, keywords, sections = _summary(path)
+        subject = f"{path} {first} {keywords}"
         missing = [pattern for pattern in patterns if not pattern.search(subject)]
         if not missing:
-            hits.append((path, "", title))
+            hits.append((path, "", first))
             continue
         hits += [
             (path, anchor, heading)
             for anchor, heading in sections
             if all(pattern.search(heading) for pattern in missing)
         ]
-    return hits or mentions
+    return hits or [
+        (path, "", title(path))
+        for path in paths()
+        if (text := read(path)) and all(pattern.search(text) for pattern in patterns)
+    ]

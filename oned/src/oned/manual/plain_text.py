@@ -76,8 +76,11 @@ def _inline(node: Element | str) -> str:
         return f"`{text.replace(' ', _UNBROKEN)}`"
     if href := node.attributes.get("href"):
         return text if text == href else f"{text} <{href}>"
-    if page := node.attributes.get("page"):
-        name = f"{pages.short_name(page)}#{node.attributes['section']}".rstrip("#")
+    if node.tag == "img":
+        return f"[Picture: {node.attributes.get('alt', '')}]"
+    if node.tag == "a":
+        target = node.attributes.get("file") or pages.short_name(node.attributes["page"])
+        name = f"{target}#{node.attributes['section']}".rstrip("#")
         return f"{text} [manual{_UNBROKEN}{name}]"
     return text
 

@@ -10,7 +10,7 @@ import click
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError
-lazy from oned.manual import outline, pages, plain_text
+lazy from oned.manual import attachments, outline, pages, plain_text
 
 WIDEST = 100
 """Longer lines of prose are hard to read, however wide the terminal is."""
@@ -29,8 +29,11 @@ def manual(page: tuple[str, ...]) -> None:
     """
     name, _, anchor = " ".join(page).partition("#")
     size = shutil.get_terminal_size()
+    width = min(size.columns, WIDEST)
     if path := pages.find(name):
-        text = _page(path, anchor, min(size.columns, WIDEST))
+        text = _page(outline.parse(path), anchor, width)
+    elif attachments.is_readable(name):
+        text = _attachment(name, anchor, width)
     else:
         text = _listing(f"{name} {anchor}".split())
     if sys.stdout.isatty() and text.count("\n") >= size.lines - 1:
@@ -39,13 +42,20 @@ def manual(page: tuple[str, ...]) -> None:
         echo(text)
 
 
-def _page(path: str, anchor: str, width: int) -> str:
+def _attachment(name: str, anchor: str, width: int) -> str:
+    """Return a linked file as it is, so that it can be saved. Markdown and folders are laid out."""
+    file = attachments.installed()[name]
+    if file.is_dir() or file.suffix == ".md":
+        return _page(outline.parse_attachment(name), anchor, width)
+    return file.read_text(encoding="utf-8").removesuffix("\n")
+
+
+def _page(blocks: Sequence[outline.Element], anchor: str, width: int) -> str:
     """Return a page as text, or only its section ``anchor``.
 
     A server of another release may cite a section that this manual lacks. Then the whole page is
     returned, with a warning.
     """
-    blocks = outline.parse(path)
     section = outline.section(blocks, anchor.lower()) if anchor else blocks
     if not section:
         echo(f"Warning: the page has no section '{anchor}', so all of it is shown.", err=True)
@@ -67,8 +77,8 @@ def _listing(words: Sequence[str]) -> str:
             " all pages with 'onezone manual'."
         )
     lines = []
-    for folder, group in itertools.groupby(hits, key=lambda hit: hit[0].partition("/")[0]):
-        lines.append(f"{pages.FOLDERS.get(folder, 'Contents')}:")
+    for folder, group in itertools.groupby(hits, key=lambda hit: pages.folder_of(hit[0])):
+        lines.append(f"{folder}:")
         for path, anchor, heading in group:
             name = f"{pages.short_name(path)}#{anchor}".rstrip("#")
             lines.append(f"  {name:<34}  {'' if heading == name else heading}".rstrip())
