@@ -56,12 +56,18 @@ _OWNERS = (
     (
         ObjectType.USER,
         "uid",
-        "User {oid} still owns {used}. Delete those, or transfer them: oneuser handover {oid} USER",
+        (
+            "User {oid} still owns {used}. Delete those, or use Transfer ownership on the"
+            " user's page in the console, or run: oneuser handover {oid} USER"
+        ),
     ),
     (
         ObjectType.GROUP,
         "gid",
-        "Group {oid} still owns {used}. Delete those, or give them to another group with chgrp.",
+        (
+            "Group {oid} still owns {used}. Delete those, or give them to another group with chgrp, or"
+            " with Change owner in the console."
+        ),
     ),
 )
 _ENDING = tuple(it.value[1] for it in (State.SHUTDOWN, State.EPILOG, State.CLEANUP_DELETE))

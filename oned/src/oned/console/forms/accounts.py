@@ -32,6 +32,7 @@ _OWN_COPY = Advice(
     " time.",
 )
 
+_ADMINISTRATORS = "The members of oneadmin may do everything."
 _KEY = "SSH_PUBLIC_KEY"
 _MANAGED = "VM_MANAGE_OPERATIONS"
 _BACKUPS = ("backup", "restore")
@@ -137,7 +138,7 @@ class NewUser(_WithPassword):
         caller = self.viewer.caller
         groups = options_of(self.viewer, "one.grouppool.info")
         default = str(USERS_GROUP if caller.is_admin else caller.gid)
-        hint = "The members of oneadmin may do everything." if caller.is_admin else ""
+        hint = _ADMINISTRATORS if caller.is_admin else ""
         yield Field(
             "GROUP",
             "Group",
@@ -236,10 +237,38 @@ class Dismiss(_OfMember):
     METHOD = "one.group.deladmin"
 
 
+class AddToGroup(Form):
+    NAME = "user-add-group"
+    TITLE = "Add to group"
+
+    def fields(self) -> Iterator[Field]:
+        """Ask for one of the groups that the user is not in. oneadmin comes last."""
+        user = self.viewer.call().load_authorized(User, self.id, Right.MANAGE)
+        groups = options_of(
+            self.viewer, "one.grouppool.info", without={"ID": user.groups}, is_stored=True
+        )
+        groups.sort(key=lambda option: option.value == str(ONEADMIN))
+        hint = f"What they create still belongs to their primary group, {user.gname}."
+        yield Field(
+            "GROUP", "Group", hint=hint, is_required=True, options=groups, supplies=("group_id",)
+        )
+
+    def call(self) -> ApiCall:
+        """Build the call that gives the user a secondary group."""
+        return ApiCall("one.user.addgroup", self.id, self.number("GROUP"))
+
+    def warning(self) -> str:
+        """Return a warning if the group makes the user an administrator, and otherwise ""."""
+        return _ADMINISTRATORS if self.number("GROUP") == ONEADMIN else ""
+
+
 class RemoveMember(_OfMember):
     NAME = "group-remove-member"
     TITLE = "Remove from group"
-    WARNING = "The user loses access to what is shared with this group."
+    WARNING = (
+        "The user loses access to what is shared with this group, and their tokens for it are"
+        " deleted. They keep what they own."
+    )
 
     def call(self) -> ApiCall:
         """Build the call that removes the user ``item`` from the group ``id``."""

@@ -1,4 +1,4 @@
-"""Console forms that create and delete API login tokens.
+"""Console forms that create and revoke API login tokens.
 
 Users need a token for the API if they have no password, or have a second factor.
 """
@@ -7,7 +7,11 @@ from collections.abc import Iterator
 
 from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, Refused
+from oned.console.views.account import token_id
+from oned.model.access.permissions import Right
+from oned.model.accounts import denials
 from oned.model.accounts.users import NEVER, User
+from oned.model.calls.failures import action_error
 from oned.resources.accounts.logins import TIME_MAX
 from oned.template import types
 
@@ -56,11 +60,41 @@ class NewToken(Form):
         return ["It expires no later than the token with which you have logged in."]
 
 
-class DeleteTokens(Form):
-    NAME = "user-tokens-delete"
-    TITLE = "Delete all tokens"
-    WARNING = "Programs that use one of your tokens can no longer log in."
+class _Revocation(Form):
+    """Base of the forms that revoke tokens of the user ``id``, where -1 stands for the viewer."""
+
+    user: User
+
+    async def load(self) -> None:
+        """Load the user into ``self.user``. Raise ``Failure`` without the right to manage them."""
+        call = self.viewer.call()
+        uid = self.viewer.uid if self.id < 0 else self.id
+        self.user = denials.add_to(call.reader, call.load_authorized(User, uid, Right.MANAGE))
+
+
+class RevokeToken(_Revocation):
+    """Revokes the token whose ``token_id`` is ``item``. The page never has the token itself."""
+
+    NAME = "user-token-revoke"
+    TITLE = "Revoke token"
+    WARNING = (
+        "Programs can no longer use this token, and console logins that began with it end. Other"
+        " tokens that were created with it stay valid."
+    )
 
     def call(self) -> ApiCall:
-        """Build the call that deletes all login tokens of the logged-in user."""
-        return ApiCall("one.user.login", self.viewer.caller.uname, "", 0)
+        """Build the call that deletes the token. Raise ``Failure`` if it is no longer as shown."""
+        for token in self.user.tokens:
+            if token_id(token) == self.item:
+                return ApiCall("one.user.login", self.user.name, token.token, 0)
+        raise action_error("This token has been revoked or renewed meanwhile")
+
+
+class RevokeTokens(_Revocation):
+    NAME = "user-tokens-delete"
+    TITLE = "Revoke all tokens"
+    WARNING = "Programs can no longer use these tokens, and console logins that began with one end."
+
+    def call(self) -> ApiCall:
+        """Build the call that deletes all of the user's tokens."""
+        return ApiCall("one.user.login", self.user.name, "", 0)

@@ -14,6 +14,8 @@ let isSending = false;
 
 const field = (label, attributes) => h("label", label, h("input", { required: true, ...attributes }));
 
+const submitButton = (label, progress) => h("button.primary", { "aria-disabled": isSending && "true" }, isSending ? progress : label);
+
 /** Send a code, and again while the zone has no leader. */
 export async function sendCode({ challenge }, form) {
   const body = { challenge, code: new FormData(form).get("code") };
@@ -66,7 +68,7 @@ function codeForm(brand, redraw) {
     asked.secret && h("p", "Your group requires one."),
     codeFields(asked),
     h("p.problem", { role: "alert" }, problem),
-    h("button.primary", { "aria-disabled": isSending && "true" }, "Verify"),
+    submitButton("Verify", "Verifying…"),
     h("button", { type: "button", onclick: () => proceed({ status: 401 }, redraw) }, "Back"));
 }
 
@@ -76,7 +78,12 @@ export function loginForm(brand, redraw) {
 
   async function logIn(event) {
     event.preventDefault();
-    proceed(await request("POST", "session", Object.fromEntries(new FormData(event.target))), redraw);
+    if (isSending) return;
+    [isSending, problem] = [true, ""];
+    redraw();
+    const answer = await request("POST", "session", Object.fromEntries(new FormData(event.target)));
+    isSending = false;
+    proceed(answer, redraw);
   }
 
   return h("form.card", { onsubmit: logIn },
@@ -85,6 +92,6 @@ export function loginForm(brand, redraw) {
     field("User", { name: "user", autocomplete: "username", autocapitalize: "none", autofocus: true }),
     field("Password or login token", { name: "password", type: "password", autocomplete: "current-password" }),
     h("p.problem", { role: "alert" }, problem),
-    h("button.primary", "Log in"),
+    submitButton("Log in", "Logging in…"),
     signOnChoice());
 }

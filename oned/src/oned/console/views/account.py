@@ -1,5 +1,6 @@
 """Console views of the logged-in account, and of users and groups with their quotas."""
 
+import hashlib
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress
@@ -15,10 +16,10 @@ from oned.console.views.objects import ObjectView
 from oned.console.views.pools import POOLS, QUOTA_TABLES
 from oned.model import power_actions
 from oned.model.access.permissions import Right
-from oned.model.accounts import denials, quotas, second_factors, services
+from oned.model.accounts import denials, disclosure, quotas, second_factors, services
 from oned.model.accounts.denials import LOGIN_TABLES
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import User
+from oned.model.accounts.users import NEVER, NO_EGID, LoginToken, User
 from oned.model.calls import access, wording
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
@@ -30,6 +31,7 @@ from oned.transactions.fair_scheduling import pause
 from oned.transactions.slicing import finish
 
 KEYS_SHOWN = 100
+GROUPS_SHOWN = 100
 
 _SELF = -1
 _ALWAYS_SHOWN = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
@@ -58,6 +60,12 @@ def counted(objects: Iterable[handover.Owned]) -> str:
     phrases = [f"{count} {noun}{'s' if count > 1 else ''}" for noun, count in counts.items()]
     *first, last = phrases or ["nothing"]
     return f"{', '.join(first)} and {last}" if first else last
+
+
+def token_id(token: LoginToken) -> int:
+    """Return the number by which a page names a token. It is no help in guessing the token."""
+    facts = (token.serial, token.expires, token.egid, disclosure.abbreviated(token.token))
+    return int(hashlib.sha256(ascii(facts).encode()).hexdigest()[:7], 16)
 
 
 class AccountView(View):
@@ -125,7 +133,7 @@ class QuotasView(View):
 
 
 class UserView(ObjectView):
-    """A user, without password and tokens. The ID -1 stands for the viewer."""
+    """A user, without the password and whole tokens. The ID -1 stands for the viewer."""
 
     KIND = User.KIND
     RIGHT = Right.ADMIN
@@ -136,12 +144,14 @@ class UserView(ObjectView):
         return self.viewer.versions(*LOGIN_TABLES, *QUOTA_TABLES, *owned)
 
     async def details(self) -> Json:
-        """Return the user's summary, SSH keys, second-factor status, quotas and owned objects."""
+        """Return the user's summary, groups, keys, tokens, second factor, quotas and objects."""
         user = self.viewer.document("one.user.info", self.query.id)
         lines = ssh_keys.lines(user.findtext("TEMPLATE/SSH_PUBLIC_KEY") or "")
         keys = [ssh_keys.read(it) or ssh_keys.Key("", "", "") for it in lines[:KEYS_SHOWN]]
         call = self.viewer.call()
         stored = call.load(User, int(user.findtext("ID", "")))
+        denials.add_to(call.reader, stored)
+        may_manage = call.may(access.needs(Right.MANAGE, stored, User.KIND))
         factor = {
             "has_one": second_factors.has_one(stored),
             "is_required": second_factors.is_required(call.reader, stored),
@@ -154,19 +164,56 @@ class UserView(ObjectView):
             "more_keys": len(lines) - len(keys),
             "quotas": list(_quota_rows(Names(self.viewer), user)),
             "is_service": stored.name == services.NAME,
-            "is_suspended": denials.add_to(call.reader, stored).is_suspended,
-            "owns": await self._owns(call, stored),
+            "is_suspended": stored.is_suspended,
+            "is_own": stored.oid == self.viewer.uid,
+            "groups": self._groups(call, stored, may_manage=may_manage),
+            "tokens": self._tokens(stored, user) if may_manage else None,
+            "owns": await self._owns(stored) if may_manage and self.query.id != _SELF else None,
         }
 
-    async def _owns(self, call: Call, user: User) -> list[Json] | None:
+    def _groups(self, call: Call, user: User, *, may_manage: bool) -> list[Json]:
+        """Return the user's first groups, the primary one first.
+
+        ``may_leave`` says whether the viewer may remove the user from a group.
+        """
+        gids = [user.gid, *sorted(user.groups - {user.gid})][:GROUPS_SHOWN]
+        names = Names(self.viewer).labels("group", gids) | {user.gid: user.gname}
+
+        def may_leave(gid: int) -> bool:
+            group = call.peek(Group, gid) if may_manage and gid != user.gid else None
+            return group is not None and call.may(access.needs(Right.MANAGE, group, Group.KIND))
+
+        return [{"id": gid, "name": names.get(gid), "may_leave": may_leave(gid)} for gid in gids]
+
+    def _tokens(self, user: User, document: etree._Element) -> list[Json]:
+        """Describe the user's tokens, those that expire first at the top.
+
+        ``start`` has a token's first characters, if it is long and the API's ``document`` shows
+        them to the viewer.
+        """
+        visible = {it.text for it in document.iterfind("LOGIN_TOKEN/TOKEN")}
+        names = Names(self.viewer)
+        rows: list[Json] = []
+        for token in sorted(user.tokens, key=lambda it: (it.expires == NEVER, it.expires)):
+            short = disclosure.abbreviated(token.token)
+            is_visible = token.token in visible or short in visible
+            gid = None if token.egid == NO_EGID else token.egid
+            rows.append(
+                {
+                    "id": token_id(token),
+                    "start": short.removesuffix(disclosure.MASK) if is_visible else "",
+                    "expires": None if token.expires == NEVER else token.expires,
+                    "gid": gid,
+                    "group_name": None if gid is None else names.of("group", gid),
+                }
+            )
+        return rows
+
+    async def _owns(self, user: User) -> list[Json]:
         """Return what ``user`` owns, as one entry for each group that the objects belong to.
 
-        An entry has the group's ID and name, and a text such as "2 VMs and 1 image". Returns None
-        if the query's ID is -1, which stands for the viewer, or if the viewer may not manage the
-        user.
+        An entry has the group's ID and name, and a text such as "2 VMs and 1 image".
         """
-        if self.query.id == _SELF or not call.may(access.needs(Right.MANAGE, user, User.KIND)):
-            return None
         by_group = defaultdict(list)
         for owned in await belongings(self.viewer, user.oid):
             by_group[owned.gid].append(owned)

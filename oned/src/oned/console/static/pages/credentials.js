@@ -2,9 +2,10 @@
 
 import { live, request } from "../connection.js";
 import { h } from "../dom.js";
+import { moment } from "../format.js";
 import { formButton } from "../forms.js";
 import { codeFields, sendCode } from "../login.js";
-import { card } from "../widgets.js";
+import { badge, card, mono, muted, table } from "../widgets.js";
 import { buttonFor } from "./common.js";
 
 function showDialog(title, form) {
@@ -16,7 +17,21 @@ function showDialog(title, form) {
 
 const closeButton = (label) => h("button", { type: "button", onclick: (event) => event.target.closest("dialog").close() }, label);
 
-export function tokensCard(user) {
+function tokensTable(page, user) {
+  const start = (it) => (it.start ? `${it.start}…` : "");
+  const revoke = (it) => buttonFor(user)("Revoke", "user-token-revoke", { item: it.id, subject: start(it) || user.name, style: "small", label: `Revoke token ${start(it)}`.trim() });
+  const columns = {
+    "Begins with": (it) => (it.start ? mono(start(it)) : muted("Hidden")),
+    Expires: (it) => (it.expires === null ? "Never" : [moment(it.expires), it.expires <= page.live.now() && [" ", badge("plain", "Expired")]]),
+    "Valid for": (it) => (it.gid === null ? "All groups" : h("bdi", it.group_name || muted("Another group"))),
+    Actions: revoke,
+  };
+  return table(columns, user.tokens);
+}
+
+/** Only for a viewer who may manage the user. */
+export function tokensCard(page, user) {
+  if (!user.tokens) return null;
   let token;
   const prepare = async () => {
     token ??= Array.from(crypto.getRandomValues(new Uint8Array(32)), (it) => it.toString(16).padStart(2, "0")).join("");
@@ -31,10 +46,11 @@ export function tokensCard(user) {
     token = undefined;
   };
   return card("API tokens",
-    h("p.muted", "With a token, commands and programs act as you."),
+    h("p.muted", `With a token, commands and programs act as ${user.is_own ? "you" : "this user"}.`, !user.tokens.length && " There are none."),
+    user.tokens.length > 0 && tokensTable(page, user),
     h("div.buttons",
-      formButton("Create token", { form: "user-token" }, { style: "small", prepare, done }),
-      formButton("Delete all tokens", { form: "user-tokens-delete" }, { style: "small" })));
+      user.is_own && formButton("Create token", { form: "user-token" }, { style: "small", prepare, done }),
+      user.tokens.length > 0 && buttonFor(user)("Revoke all tokens", "user-tokens-delete", { style: "small" })));
 }
 
 async function enroll() {

@@ -51,6 +51,22 @@ const userFacts = (page, it) => factsCard(facts({
   "Logs in with": it.driver === "core" ? "A password" : mono(it.driver),
 }));
 
+function groupsCard(page, it) {
+  const name = (group) => (group.name ? h("bdi", page.account.sees_users ? link(`groups/${group.id}`, group.name) : group.name) : muted("Another group"));
+  const remove = (group) => group.may_leave &&
+    formButton("Remove from group", { form: "group-remove-member", id: group.id, item: it.id }, { subject: `${it.name} from ${group.name}`, style: "small", label: `Remove from group: ${group.name}` });
+  const columns = {
+    Group: name,
+    Membership: (group) => (group.id === it.gid ? "Primary" : "Secondary"),
+    ...(it.groups.some((group) => group.may_leave) && { Actions: remove }),
+  };
+  const more = it.other_groups + 1 - it.groups.length;
+  return card("Groups",
+    it.may_manage && !it.is_service && buttonFor(it)("Add to group", "user-add-group", { style: "small.corner" }),
+    table(columns, it.groups),
+    more > 0 && h("p.muted", `They are in ${plural(more, "more group")}.`));
+}
+
 function ownsCard(it) {
   const columns = { Group: ({ gid, name }) => (name ? link(`groups/${gid}`, name) : muted("Another group")), Objects: (row) => row.objects };
   return card("Owns",
@@ -65,7 +81,7 @@ export const account = {
     heading("Your account", { detail: main.name }, buttonFor(main)("Change password", "user-password")),
     userFacts(page, main),
     factorCard(main, true),
-    tokensCard(main),
+    tokensCard(page, main),
     keysCard(page, main, true),
   ],
 };
@@ -81,13 +97,16 @@ export const user = {
     const ending = [!isEnabled && button("Enable", "user-enable"), (isEnabled || main.is_suspended) && button("Disable", "user-disable"), deleteButton("user", main, "users")];
     return [
       heading(main.name, { parent: ["users", "Users"], beside: state(main) },
-        main.may_manage && [!main.is_service && button("Change password", "user-password"), !isFixed && [button("Change group", "user-move"), ending]]),
+        main.may_manage && [!main.is_service && button("Change password", "user-password"), !isFixed && [button("Change group", "user-move"), !main.is_own && ending]]),
       main.is_service && callout("info", "This is a service account", h("p", "Sunstone and OneFlow log in with it to act for other users.")),
+      main.is_own && main.may_manage && !isFixed && callout("info", "This is your own account", h("p", "Only another administrator can disable or delete it.")),
       main.is_suspended && callout("info", "This user is suspended", h("p", "Their identity provider no longer admits them. If it does again, they can log in, unless you disable them.")),
       userFacts(page, main),
+      groupsCard(page, main),
       main.owns && ownsCard(main),
       quotasCard("user", main),
       factorCard(main, false),
+      tokensCard(page, main),
       keysCard(page, main, main.may_manage),
     ];
   },
