@@ -65,8 +65,8 @@ _OWNERS = (
         ObjectType.GROUP,
         "gid",
         (
-            "Group {oid} still owns {used}. Delete those, or give them to another group with chgrp, or"
-            " with Change owner in the console."
+            "Group {oid} still owns {used}. Delete those, or give them to another group with chgrp,"
+            " or with Change owner in the console."
         ),
     ),
 )
