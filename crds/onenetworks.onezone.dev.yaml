@@ -170,6 +170,16 @@ spec:
                   maxLength: 253
                   minLength: 1
                   type: string
+              gateway:
+                description: Its gateway, which needs OneNetwork/GATEWAY_TO=NETWORK in allowed.attributes.
+                type: object
+                properties:
+                  publicNetwork:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                    description: 'The network in which it leases an address for NAT and forwards. Absent:
+                      no way out.'
           status:
             description: Observed state of the object.
             type: object

@@ -185,6 +185,49 @@ spec:
                   maxLength: 253
                   minLength: 1
                   type: string
+              forwards:
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+                description: All forwards to it. The login must be allowed to manage the gateway.
+                items:
+                  description: Leads from ports of a gateway's public address, or from a whole address,
+                    to the VM.
+                  type: object
+                  properties:
+                    protocol:
+                      description: TCP when absent. ALL leases a whole public address, and has no ports.
+                      enum:
+                      - TCP
+                      - UDP
+                      - ALL
+                      type: string
+                    port:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
+                      description: The public port, or the first of a range.
+                    lastPort:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
+                      description: The last public port of a range.
+                    targetPort:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
+                      description: The VM's port, or the first one; the same as port when absent.
+                    publicIP:
+                      maxLength: 15
+                      pattern: ^((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*)$
+                      type: string
+                      description: For ALL, the address to lease; the zone chooses one when absent.
+                    network:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                      description: The network of the VM's NIC; the first one with a gateway to the outside
+                        when absent.
               context:
                 description: 'Items that are added to the template''s CONTEXT. A value can be {secretKeyRef:
                   {name, key}}.'
@@ -357,6 +400,14 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
                 description: The IP addresses of its NICs.
+                items:
+                  maxLength: 253
+                  type: string
+              forwards:
+                type: array
+                x-kubernetes-list-type: atomic
+                description: The public side of each forward, such as 192.0.2.7:8080/TCP, if spec.forwards
+                  is set.
                 items:
                   maxLength: 253
                   type: string

@@ -118,6 +118,13 @@ class AddressRange(Model):
     """Other items of the range, such as GATEWAY or PREFIX_LENGTH."""
 
 
+class Gateway(Model):
+    """A gateway, which gives the network DHCP and DNS. OneVMs declare their own forwards."""
+
+    public_network: Reference | None = None
+    """The network in which it leases an address for NAT and forwards. Absent: no way out."""
+
+
 class NetworkSpec(MemberSpec):
     """The network as it should be. Its driver is the attribute VN_MAD."""
 
@@ -128,6 +135,9 @@ class NetworkSpec(MemberSpec):
 
     security_groups: References | None = None
     """The security groups of its NICs. Unset: default, which lets in SSH, ping and own VMs."""
+
+    gateway: Gateway | None = None
+    """Its gateway, which needs OneNetwork/GATEWAY_TO=NETWORK in allowed.attributes."""
 
 
 class OneNetwork(Fixture[NetworkSpec]):

@@ -1,6 +1,6 @@
 """OneVM. Its CRD and its part of the fixtures' reference page are generated from these classes."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal, cast
 
 from pydantic import Field
 
@@ -15,9 +15,11 @@ from onezone_operator.models.fixture import (
 )
 
 INTERFACES_MAX = 16
+FORWARDS_MAX = 64
 
 _Count = Annotated[int, Field(ge=1, le=2**31 - 1)]
 _Ipv4 = Annotated[str, Field(max_length=15, pattern=r"^((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*)$")]
+_Port = Annotated[int, Field(ge=1, le=65535)]
 _Token = Annotated[str, Field(max_length=64)]
 
 
@@ -29,6 +31,29 @@ class Interface(Model):
 
     ip: _Ipv4 | None = None
     """Its IPv4 address; the zone chooses one when absent."""
+
+
+class Forward(Model):
+    """Leads from ports of a gateway's public address, or from a whole address, to the VM."""
+
+    # A factory keeps the default out of the CRD, so that the stored list equals the applied one.
+    protocol: Literal["TCP", "UDP", "ALL"] = Field(default_factory=lambda: cast("Any", "TCP"))
+    """TCP when absent. ALL leases a whole public address, and has no ports."""
+
+    port: _Port | None = None
+    """The public port, or the first of a range."""
+
+    last_port: _Port | None = None
+    """The last public port of a range."""
+
+    target_port: _Port | None = None
+    """The VM's port, or the first one; the same as port when absent."""
+
+    public_ip: Annotated[_Ipv4 | None, Field(alias="publicIP")] = None
+    """For ALL, the address to lease; the zone chooses one when absent."""
+
+    network: Reference | None = None
+    """The network of the VM's NIC; the first one with a gateway to the outside when absent."""
 
 
 class VMSpec(RequiredLoginSpec):
@@ -61,6 +86,11 @@ class VMSpec(RequiredLoginSpec):
     security_groups: References | None = None
     """All security groups of each NIC, instead of those of its network."""
 
+    forwards: (
+        Annotated[list[Forward], Field(max_length=FORWARDS_MAX, json_schema_extra=ATOMIC)] | None
+    ) = None
+    """All forwards to it. The login must be allowed to manage the gateway."""
+
     context: Attributes = Field(default_factory=dict)
     """Items that are added to the template's CONTEXT. A value can be
     {secretKeyRef: {name, key}}."""
@@ -90,6 +120,8 @@ class VMStatus(FixtureStatus):
     """The host that it is on."""
     addresses: Annotated[list[Name], Field(json_schema_extra=ATOMIC)] | None = None
     """The IP addresses of its NICs."""
+    forwards: Annotated[list[Name], Field(json_schema_extra=ATOMIC)] | None = None
+    """The public side of each forward, such as 192.0.2.7:8080/TCP, if spec.forwards is set."""
     restart: Restart | None = None
     """Present while a change waits for a restart."""
     terminated_id: Annotated[int | None, Field(alias="terminatedID")] = None

@@ -10,7 +10,7 @@ from onezone_operator.errors import ZoneError, ZoneRefused
 from onezone_operator.models.zone_objects import Call, Pool, ZoneObject, call
 from onezone_operator.zone.interface import ApiAddress, ObjectApi
 
-_FILTERED = frozenset({"vn", "image", "template", "secgroup"})
+_FILTERED = frozenset({"vn", "image", "template", "secgroup", "vrouter"})
 """The nouns whose pool methods take an owner and a range of IDs."""
 _EVERYBODY = -2
 _ANY_ID = -1
