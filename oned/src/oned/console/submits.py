@@ -94,7 +94,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         call = form.call()
         seen_parts.check(viewer, call.method, call.parameters, filled.seen)
         verdict = await dry_runs.decide(viewer, call) if form.REHEARSES else dry_runs.Verdict()
-        shown["notes"] += map(wording.sentence, verdict.warnings)
+        shown["notes"] += map(wording.sentence, map(form.reworded, verdict.warnings))
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
         if (failure := verdict.failure) is None:
             effects = await form.forecast(call)

@@ -134,6 +134,10 @@ class Form:
         """
         return []
 
+    def reworded(self, warning: str) -> str:
+        """Return a warning of the call's dry run in the console's words; by default unchanged."""
+        return warning
+
     async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
         """Return sentences that predict the effects of ``call``; by default none.
 

@@ -9,6 +9,7 @@ object in a list, and *list groups* are the states or types by which a list can 
   find their search and sort values.
 - ``vms``, ``vm_keys``, ``vm_parts``, ``infrastructure``, ``objects`` and ``account`` show single
   objects.
+- ``gateways`` shows a network's gateway, and the forwards to a VM.
 - ``overview`` is the start page, and ``zone`` shows the servers.
 - ``activity`` shows past events, and ``operations`` the work in progress.
 - ``task_progress`` follows the work that a call began, and ``failed_tasks`` lists its failures.

@@ -23,7 +23,7 @@ from oned.model.accounts.users import NEVER, NO_EGID, LoginToken, User
 from oned.model.calls import access, wording
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
-from oned.model.common.lists import Chosen
+from oned.model.common.lists import ALL, FROM_START, TO_END, Chosen
 from oned.model.common.resource import SYSTEM_IDS
 from oned.resources import handover
 from oned.template import ssh_keys
@@ -90,6 +90,7 @@ class AccountView(View):
             "sees_zone": may_see_zone(viewer),
             "sees_hosts": self._sees("hosts", 1),
             "sees_users": self._sees("users", 2) or call.may(access.create(User.KIND)),
+            "sees_network_templates": self._sees_network_templates(),
             "has_other_groups": len(caller.groups) > 1,
             "is_admin": caller.is_admin,
             "power_actions": power_actions.describe_all(call.config.shutdown_timeout_seconds),
@@ -97,6 +98,12 @@ class AccountView(View):
                 name for name, pool in POOLS.items() if call.may(access.create(pool.kind))
             ],
         }
+
+    def _sees_network_templates(self) -> bool:
+        """Return True if the user sees a template from which to create a private network."""
+        chosen: Chosen = self.viewer.read("one.vntemplatepool.info", ALL, FROM_START, TO_END).chosen
+        reader = self.viewer.services.database.reader
+        return bool(reader.rows(*chosen._replace(page=" LIMIT 1").ids()))
 
     def _sees(self, pool: str, least: int) -> bool:
         """Return True if the user sees ``least`` or more objects of a pool, or is an admin."""

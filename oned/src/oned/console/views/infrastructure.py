@@ -21,6 +21,8 @@ from oned.transactions.slicing import finish
 
 _REPORTED = ("WARNING", "FENCE_ERROR", "ZOMBIES", "ORPHANS", "HYPERVISOR", "ARCH", "MODELNAME")
 _MOVERS = 50
+_GATEWAY = "TEMPLATE/GATEWAY[text()] | TEMPLATE/GATEWAY_SETTINGS/GATEWAY"
+_MASK = "TEMPLATE/NETWORK_MASK[text()] | TEMPLATE/GATEWAY_SETTINGS/NETWORK_MASK"
 
 
 class HostView(ObjectView):
@@ -88,8 +90,8 @@ class NetworkView(ObjectView):
             **sharing(network),
             "is_filtered": filtering.is_filtered(summaries.driver(network)),
             "security_groups": self._groups(network.findtext("TEMPLATE/SECURITY_GROUPS") or ""),
-            **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS", uplink="PHYDEV"),
-            **texts(network, gateway6="TEMPLATE/GATEWAY6", mask="TEMPLATE/NETWORK_MASK"),
+            **texts(network, gateway=_GATEWAY, dns="TEMPLATE/DNS", uplink="PHYDEV"),
+            **texts(network, gateway6="TEMPLATE/GATEWAY6", mask=_MASK),
             "ranges": [
                 numbers(address_range, id="AR_ID", used="USED_LEASES")
                 | texts(address_range, type="TYPE")

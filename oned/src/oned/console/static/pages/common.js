@@ -17,12 +17,12 @@ export const ageColumn = (page) => by("-created", (it) => duration(page.live.now
 /** A button for a form that creates an object, and then opens its page. */
 export const addButton = (label, form, path, style = "primary") => formButton(label, { form }, { style, done: ({ id }) => go(`${path}/${id}`) });
 
-/** `buttons()` are for those who may create such objects, and `advice` is shown while there are none. */
-export const listPage = (view, { title, noun = title.toLowerCase(), search = "Search name, ID or owner", columns, buttons, advice }) => ({
+/** `buttons(page)` are for those who `mayAdd(page)` such objects, and `advice` is shown while there are none. */
+export const listPage = (view, { title, noun = title.toLowerCase(), search = "Search name, ID or owner", columns, buttons, advice, mayAdd = (page) => page.account.may_create.includes(view) }) => ({
   views: (page) => ({ main: listQuery(view, page) }),
   render: (page, { main }) => [
-    heading(title, {}, page.account.may_create.includes(view) && buttons?.()),
-    list(page, main, { search, columns: columns(page), nothing: empty(view, `No ${noun} yet`, h("p", advice), buttons && !page.account.may_create.includes(view) && h("p", "You may not add any. Ask an administrator.")) }),
+    heading(title, {}, mayAdd(page) && buttons?.(page)),
+    list(page, main, { search, columns: columns(page), nothing: empty(view, `No ${noun} yet`, h("p", advice), buttons && !mayAdd(page) && h("p", "You may not add any. Ask an administrator.")) }),
   ],
 });
 

@@ -5,6 +5,7 @@ import { count } from "../format.js";
 import { formButton } from "../forms.js";
 import { by, card, facts, heading, listCard, meter, mono, muted, paging, reference, wholeTable } from "../widgets.js";
 import { addButton, buttonFor, factsCard, listPage, nameColumn, ownerButtons, ownerColumn, ownerFacts } from "./common.js";
+import { gatewayCards } from "./gateways.js";
 
 const RANGE_TYPES = { ETHER: "MAC only", IP4: "IPv4", IP6: "IPv6", IP6_STATIC: "IPv6, static", IP4_6: "IPv4 and IPv6", IP4_6_STATIC: "IPv4 and static IPv6" };
 const DRIVERS = { fw: "Filtered bridge", bridge: "Bridge", "802.1Q": "VLAN", vxlan: "VXLAN", ovswitch: "Open vSwitch", ovswitch_vxlan: "Open vSwitch with VXLAN", dummy: "Set up by hand" };
@@ -25,7 +26,11 @@ export const networkColumns = () => ({
 export const networks = listPage("networks", {
   title: "Networks",
   columns: networkColumns,
-  buttons: () => addButton("Add network", "vn-create", "networks"),
+  mayAdd: ({ account }) => account.may_create.includes("networks") || account.sees_network_templates,
+  buttons: ({ account }, mayDefine = account.may_create.includes("networks")) => [
+    mayDefine && addButton("Add network", "vn-create", "networks"),
+    account.sees_network_templates && addButton("Add private network", "vn-instantiate", "networks", mayDefine ? "" : "primary"),
+  ],
   advice: "Add a network, which gives VMs their addresses.",
 });
 
@@ -35,9 +40,9 @@ function holder({ vm, vm_name, network: reservation, network_name, router, route
 }
 
 export const network = {
-  views: (page) => ({ main: { view: "network", id: page.id, ...paging(page) } }),
+  views: (page) => ({ main: { view: "network", id: page.id, ...paging(page) }, gateway: { view: "gateway", id: page.id } }),
 
-  render(page, { main }) {
+  render(page, { main, gateway }) {
     if (!main) return null;
     const button = buttonFor(main);
     const remove = (it) => button("Remove", "vn-remove-range", { item: it.id, style: "small.risky", label: `Remove the range from ${it.first}` });
@@ -54,6 +59,7 @@ export const network = {
         ...ownerFacts(main), Driver: driverOf(main), Bridge: main.bridge, Uplink: main.uplink, VLAN: main.vlan, Mask: main.mask, Gateway: main.gateway, "IPv6 gateway": main.gateway6, DNS: main.dns,
         "Security groups": groups.length > 0 && (main.is_filtered ? groups : "Not enforced on this network"),
       })),
+      gateway && gatewayCards(page, main, gateway),
       card("Address ranges",
         main.may_manage && button("Add range", "vn-add-range", { style: "small.corner" }),
         main.ranges.length ? wholeTable(page, "ranges", ranges, main.ranges) : h("p.muted", "None, so no VM can join this network.")),

@@ -9,6 +9,7 @@ import { drawKeys } from "../results.js";
 import { callout, facts, heading, link, mono, muted, state } from "../widgets.js";
 import { outlookQuery, vmAvailability } from "./availability.js";
 import { changeOwnerButton, go, offersForm } from "./common.js";
+import { vmForwards } from "./gateways.js";
 import { progress } from "./operations.js";
 import { POWER_LABELS, powerMenu } from "./power.js";
 import { hostOf, labelLinks } from "./vms.js";
@@ -64,11 +65,12 @@ export const vm = {
   views: (page) => ({
     ...vmViews(page),
     ...outlookQuery(page),
+    forwards: { view: "vm-forwards", id: page.id },
     load: { view: "vm-graphs", id: page.id, seconds: period(page) },
     ...(page.live.answers.main?.data?.state === "PENDING" && { placement: { view: "placement", id: page.id } }),
   }),
 
-  render(page, { main, availability, load, open, placement }) {
+  render(page, { main, availability, forwards, load, open, placement }) {
     if (!main) return null;
     return [
       vmHeading(page, main, open),
@@ -78,6 +80,7 @@ export const vm = {
       main.warnings && callout("warn", "Warnings about its settings", h("p.text", main.warnings)),
       nextAction(main),
       summary(page, main),
+      forwards && vmForwards(page, main, forwards),
       main.keys && panel("SSH keys", vmButton(main, "Set SSH keys", "keys", { style: "small" }), drawKeys(main.keys)),
       availability && vmAvailability(main, availability),
       (main.host || load?.cpu.length > 0) && graphs(page, load),

@@ -30,6 +30,9 @@ Items = Mapping[str, str]
 FORWARDS_MAX = 256
 """The most forwards of one gateway, since one log entry ends all of them."""
 
+TO_OPEN = "To open it:"
+"""In the warning about a closed port, the words before the command that opens it."""
+
 _PORT_MAX = 65535
 
 
@@ -44,10 +47,14 @@ class _Ports(types.Type[range]):
                 return range(first, last + 1)
         raise types.BadValue(f"a port from 1 to {_PORT_MAX}, or a range such as 8000:8080")
 
+    def format(self, value: range) -> str:
+        """Render a port as ``80``, and a range as ``8000:8080``."""
+        return f"{value[0]}:{value[-1]}" if len(value) > 1 else str(value[0])
+
 
 _ID = types.Integer()
-_PORTS = _Ports()
-_PORT = types.Integer(1, _PORT_MAX)
+PORTS = _Ports()
+PORT = types.Integer(1, _PORT_MAX)
 _PROTOCOL = types.Choice("TCP", "UDP", WHOLE)
 _SCHEMA = Schema(
     {
@@ -55,8 +62,8 @@ _SCHEMA = Schema(
         "NIC_ID": _ID,
         "PROTOCOL": _PROTOCOL,
         "PUBLIC_IP": types.IP4,
-        "PUBLIC_PORT": _PORTS,
-        "PORT": _PORT,
+        "PUBLIC_PORT": PORTS,
+        "PORT": PORT,
     },
     closed=True,
 )
@@ -124,8 +131,8 @@ def _ports(text: checks.Values, protocol: str) -> tuple[range, int]:
         if key := next((it for it in ("PUBLIC_PORT", "PORT") if text.get(it, "")), ""):
             raise action_error(f"A whole address is forwarded without {key}", attribute=key)
         return range(1), 0
-    ports = checks.required(text, "PUBLIC_PORT", _PORTS)
-    first = checks.optional(text, "PORT", _PORT, ports[0])
+    ports = checks.required(text, "PUBLIC_PORT", PORTS)
+    first = checks.optional(text, "PORT", PORT, ports[0])
     if first + len(ports) - 1 > _PORT_MAX:
         raise action_error(f"The VM's ports would end above {_PORT_MAX}", attribute="PORT")
     return ports, first
@@ -197,7 +204,7 @@ def _warn_if_closed(call: Call, vm: Vm, nic: Items, forward: Forward) -> None:
     span = f"{port}:{last}" if last > port else port
     name = f"{forward.protocol.lower()}-{span}".replace(":", "-")
     call.warn(
-        f"The security groups of VM {vm.oid} drop {forward.protocol} port {port}. To open it: echo"
+        f"The security groups of VM {vm.oid} drop {forward.protocol} port {port}. {TO_OPEN} echo"
         f" 'NAME={name} ALLOW_OWN_GROUP=YES RULE=[RULE_TYPE=OUTBOUND, PROTOCOL=ALL]"
         f" RULE=[RULE_TYPE=INBOUND, PROTOCOL={forward.protocol}, RANGE={span}]' | onesecgroup"
         f" create && onevm sg-attach {vm.oid} {carrier['NIC_ID']} {name}"

@@ -15,7 +15,7 @@ def show(call: Call, oid: int, body: str, *, has_forwards: bool = True) -> str:
     parts = f"<HOSTS>{''.join(_host(call, it) for it in placements)}</HOSTS>"
     if has_forwards:
         forwards = FORWARDS.find(call.reader, router_id=oid)
-        parts += f"<FORWARDS>{''.join(map(_forward, forwards))}</FORWARDS>"
+        parts += f"<FORWARDS>{''.join(map(forward, forwards))}</FORWARDS>"
     facts = {"STATE": gateway_placements.state(placements).value, "NETWORK_ID": row.network_id}
     return markup.extended(body, xml.record("GATEWAY", facts, parts))
 
@@ -34,7 +34,7 @@ def _host(call: Call, row: Placement) -> str:
     )
 
 
-def _forward(row: Forward) -> str:
+def forward(row: Forward) -> str:
     """Render a forward, with the attributes that create it."""
     ports = (
         f"{row.first_port}:{row.last_port}" if row.last_port > row.first_port else row.first_port
