@@ -1,6 +1,7 @@
 """Two tenants with one subnet and guests that use only DHCP, while their gateways' hosts fail.
 
-The first two hosts have the guests, and the other three the gateways. The commands are real.
+The first two hosts have the guests, and the other three the gateways. The commands are those
+of docs/how-to/tenant-networks.md.
 """
 
 import hashlib
@@ -11,11 +12,14 @@ import sys
 import time
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
+from pathlib import Path
+from tempfile import NamedTemporaryFile
+from xml.etree import ElementTree as ET
 
 import pytest
 
 from lab.cloudlab.cloud import MIGRATABLE, Cloud, settle
-from lab.hostlab import guests
+from lab.hostlab import full_hosts, guests
 from lab.hostlab.echoes import Pauses
 from lab.hostlab.lab import temporary
 from lab.hostlab.stations import Station
@@ -35,6 +39,22 @@ def run(cloud, line):
     user, _, password = cloud.client.session.partition(":")
     login = ("--endpoint", cloud.client.endpoint, "--user", user, f"--password={password}")
     return subprocess.check_output([sys.executable, "-c", _MAIN, *line.split(), *login], text=True)
+
+
+def follow(cloud, heading, names):
+    """Type a section of the guide as the cloud's user, with ``names`` in place of its examples."""
+    script = full_hosts.commands(f"tenant-networks.md#{heading}")
+    for example, name in names.items():
+        assert example in script
+        script = script.replace(example, name)
+    with NamedTemporaryFile("w") as login:
+        login.write(cloud.client.session)
+        login.flush()
+        path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+        own = {"PATH": path, "ONE_XMLRPC": cloud.client.endpoint, "ONE_AUTH": login.name}
+        return subprocess.check_output(
+            ["bash", "-euo", "pipefail", "-c", script], env=os.environ | own, text=True
+        )
 
 
 @dataclass
@@ -103,34 +123,35 @@ def tenants(admin, lab):
         admin.call(f"{kind}.chmod", oid, -1, -1, -1, -1, -1, -1, 1, -1, -1)
         return oid
 
-    public = f"""VN_MAD = bridge BRIDGE = br0 GATEWAY = {lab.address(50)} DNS = {INTERNET}
-        NETWORK_MASK = 255.255.255.0 AR = [TYPE = IP4, IP = {lab.address(60)}, SIZE = 9]"""
-    offer("vn", admin.ensure("vn", "public", public, -1))
-    private = "NAME = private VN_MAD = vxlan PHYDEV = eth0 AUTOMATIC_VLAN_ID = YES"
-    offer("vntemplate", admin.call("vntemplate.allocate", private))
+    addresses = {
+        "198.51.100.100": lab.address(60),
+        "198.51.100.53": INTERNET,
+        "198.51.100.1\n": f"{lab.address(50)}\n",
+    }
+    follow(admin, "Offer private networks", addresses | {"eth1": "eth0"})
     image = offer("image", admin.import_image("dhcp", guests.dhcp()))
     machine = f"CPU = 0.05 MEMORY = {guests.LINUX_MEMORY_MB} DISK = [IMAGE_ID = {image}]"
-    template = offer(
-        "template", admin.call("template.allocate", f"NAME=dhcp {machine} {MIGRATABLE}")
-    )
+    machine += f" NIC_DEFAULT = [MODEL = virtio] {MIGRATABLE}"
+    offer("template", admin.call("template.allocate", f"NAME = dhcp {machine}"))
 
-    def create(name, machines):
+    def create(name, *others):
         group = admin.call("group.allocate", name, True)
         admin.client.call("one.user.allocate", name, "a-long-secret", "core", [group])
         cloud = Cloud(replace(admin.client, session=f"{name}:a-long-secret"), lab)
-        run(cloud, "onevntemplate instantiate private --name backend --gateway public")
-        rules = "RULE = [RULE_TYPE = INBOUND, PROTOCOL = TCP, RANGE = 80:81]"
-        rules += " RULE = [RULE_TYPE = OUTBOUND, PROTOCOL = ALL]"
-        opened = cloud.call("secgroup.allocate", f"NAME = web {rules}")
-        nic = f"NIC = [NETWORK = backend, MODEL = virtio, SECURITY_GROUPS = {opened}]"
-        vms = {it: cloud.call("template.instantiate", template, it, True, nic) for it in machines}
+        follow(cloud, "Create a network", {"debian": "dhcp --hold"})
+        shown = follow(cloud, "Forward a port", {"22,80": "80:81", "8080": f"{WEB}:{CLOSED}"})
+        for other in others:
+            run(cloud, f"onetemplate instantiate dhcp --hold --name {other} --nic backend")
+        pool = ET.fromstring(cloud.client.call("one.vmpool.info", -3, -1, -1, -1))
+        ids = {it.findtext("NAME"): int(it.findtext("ID")) for it in pool}
+        vms = {it: ids[it] for it in ("web", *others)}
         router = cloud.find("vrouter", "backend")
-        run(cloud, f"onevrouter forward backend web --port {WEB}:{CLOSED} --to 80")
         address = cloud.info("vrouter", router).findtext("TEMPLATE/NIC[NIC_ID='1']/VROUTER_IP")
+        assert address in shown
         return Tenant(cloud, router, address, vms)
 
     run(admin, "onehost disable 0,1")
-    made = [create("alice", ["web", "db"]), create("bob", ["web"])]
+    made = [create("alice", "db"), create("bob")]
     for tenant in made:
         tenant.wait_for_standby()
         for host, vm in enumerate(tenant.vms.values()):

@@ -39,6 +39,7 @@ QUESTIONS = {
     "enable 2FA": "how-to/second-factor",
     "open a port for a vm": "how-to/security-groups",
     "vlan": "how-to/network-drivers",
+    "port forwarding": "how-to/tenant-networks",
     "gpu passthrough": "how-to/numa-and-pci",
     "upload iso": "how-to/install-from-an-iso",
     "prometheus alerts": "how-to/monitor",
