@@ -103,7 +103,9 @@ class VmForwardsView(View):
                 rows.append(row | {"router": router.oid, "may_remove": may_remove})
         gateways = {}
         for nic in nics.with_aliases(vm) if manages_vm and vm.lifecycle_state.exists else ():
-            found = of_network(call, int(nic.get("PARENT_NETWORK_ID") or nic.get("NETWORK_ID", -1)))
+            found = of_network(
+                call, int(nic.get("PARENT_NETWORK_ID") or nic.get("NETWORK_ID") or -1)
+            )
             if found and _may(call, Right.MANAGE, found) and lifecycle.sides(found)[1]:
                 gateways[found.oid] = {"id": found.oid, "name": found.name}
         return {"rows": rows, "gateways": [*gateways.values()]}
