@@ -20,7 +20,7 @@ PROBE = "probe"
 TENANT = f"{PROBE}:the-probes-password"
 
 _TABLES = {
-    **dict.fromkeys(("vn", "vnet"), "network"),
+    **dict.fromkeys(("vn", "vnet", "gateway"), "network"),
     **dict.fromkeys(("app", "marketapp"), "marketplaceapp"),
     **dict.fromkeys(("placement", "screen"), "vm"),
     "market": "marketplace",

@@ -228,7 +228,7 @@ def security_groups(zone):
     zone("secgroup.delete", groups[-1] + 1)
 
 
-@covers("vrouter")
+@covers("vrouter", "gateway vm-forwards")
 def virtual_routers(zone):
     zone.admin("acl.addrule", "200000001", "4000400000000", "8")
     network_ids = zone.several(lambda it: network(zone, it, 4), NICS_MAX)
@@ -266,6 +266,8 @@ def gateway(zone):
         lambda it: zone.admin("vrouter.addforward", router, f"VM_ID={vm} PUBLIC_PORT={it + 1}"),
         FORWARDS_MAX,
     )
+    zone.view("gateway", id=inside)
+    zone.view("vm-forwards", id=vm)
     zone.admin("vrouter.delforward", router, forwards[0])
     zone.admin("vrouter.delete", router)
 
