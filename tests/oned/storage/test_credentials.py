@@ -44,6 +44,7 @@ WITHOUT_CREDENTIALS = """
     host_addresses host_bookings host_boots host_fences host_inventories host_leftovers
     backups_deferred backupjobs_for_all call_receipts
     price_changes priced_templates usage_spans
+    gateway_forwards gateway_placements gateway_retired_addresses
     network_first_links object_tasks image_variables image_tpms
     network_sweeps network_updates showback_imported showback_months volume_group_locks
     federation_app_jobs federation_app_progress federation_invitations federation_lost_writes
