@@ -110,6 +110,10 @@ def test_a_package_is_installed_used_upgraded_and_removed(
     assert machine.shell(f"find /usr /etc/systemd {names}") == ""
     machine.shell("test -s /var/lib/one/one.db; test -s /etc/one/ca/ca.key")
 
+    assert "enabled again" in machine.shell(manager.install.format(2))
+    assert machine.shell("systemctl is-enabled opennebula") == "enabled\n"
+    machine.shell(manager.remove)
+
 
 def uses_the_machines_authorities_and_time_zones(machine: Computer, manager: Manager) -> None:
     authority = "CA=/etc/one/tls/ca.crt"

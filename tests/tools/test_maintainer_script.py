@@ -1,4 +1,4 @@
-"""Which upgrades the packages refuse. The script reads a real database, but has no systemd."""
+"""What the packages refuse and enable. The script reads a real database, but has no systemd."""
 
 import os
 import sqlite3
@@ -109,3 +109,38 @@ def test_an_unreadable_database_is_only_a_warning(preinstall, arguments):
     done = preinstall(arguments)
     assert done.returncode == 0
     assert done.stderr.startswith("Warning: the zone's level cannot be read")
+
+
+@pytest.mark.parametrize(
+    ("removal", "installation"),
+    [("remove", ["configure", ""]), ("remove", ["configure", "0.8.0-1"]), ("0", ["1"])],
+    ids=["purge", "remove", "rpm"],
+)
+@pytest.mark.parametrize("before", [set(), {"opennebula.service", "opennebula-flow.service"}])
+def test_a_new_installation_enables_what_the_removal_disabled(
+    tmp_path, removal, installation, before
+):
+    enabled = tmp_path / "enabled"
+    enabled.mkdir()
+    for unit in before:
+        (enabled / unit).touch()
+    systemctl = f"""cd {enabled}; case $2 in is-enabled) test -e $3 ;; enable) touch $3 ;;
+        disable) shift 3; rm -f "$@" ;; is-active) false ;; esac"""
+    for name in ("getent", "install", "setpriv"):
+        (tmp_path / name).write_text("#!/bin/sh\n")
+    (tmp_path / "systemctl").write_text(f"#!/bin/sh\n{systemctl}\n")
+    for program in tmp_path.iterdir():
+        program.chmod(0o755)
+
+    def run(name, *arguments):
+        script = (ROOT / "packaging/maintainer-script").read_text().replace("@SCRIPT@", name)
+        for place in ("/run/systemd/system", "/etc/one", "/var/lib/one"):
+            script = script.replace(place, str(tmp_path))
+        own = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
+        subprocess.run(["sh", "-c", script, name, *arguments], env=own, check=True)
+        return {unit.name for unit in enabled.iterdir()}
+
+    assert run("preremove", removal) == set()
+    assert run("postinstall", *installation) == before
+    (enabled / "opennebula.service").unlink(missing_ok=True)  # An upgrade respects that choice.
+    assert run("postinstall", *installation) == before - {"opennebula.service"}

@@ -142,7 +142,8 @@ def _install_units(root: Path) -> None:
     (root / "wants").mkdir()
     for unit in EVERY_START:
         (root / "wants" / unit).symlink_to(f"../{unit}")
-    shutil.copy2(SOURCE / "nightly-backup", root / "usr/lib/one")
+    for program in ("nightly-backup", "sendmail"):
+        shutil.copy2(SOURCE / program, root / "usr/lib/one")
     shutil.copy2(SOURCE / "needrestart.conf", root)
 
 
