@@ -123,6 +123,7 @@ VALUES: dict[str, Sequence[object]] = {
     "repairs": ("[]",),
     "deadline": ("", "2030-01-31T02:00:00Z"),
     **dict.fromkeys(("zone.setcertificate chain", "zone.setcertificate key"), ("",)),
+    "hook.setscript content": ("dHJ1ZQ==",),
     "zone.setreceiver url": ("",),
     "zone.setreceiver source": ("",),
     "despite": ("",),

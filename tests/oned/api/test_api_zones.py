@@ -163,6 +163,19 @@ async def test_delserver(one, database):
     assert len((await one("zone.info", 0)).SERVER_POOL.SERVER) == 1
 
 
+async def test_the_only_running_server_with_the_ca_is_not_deleted(one, database, request):
+    observed = request.getfixturevalue("server").changes.services.observed
+    for number in (1, 2):
+        await one("zone.addserver", 0, server(number))
+    observed.authorities = frozenset({"zone-1"})
+    with pytest.raises(pyone.OneActionException, match="Only zone-1 has the zone's CA"):
+        await one("zone.delserver", 0, 1)
+    await one("zone.delserver", 0, 2)
+    observed.authorities = frozenset({"zone-0", "zone-1"})
+    await one("zone.delserver", 0, 1)
+    assert [m.server_id for m in database.members.members] == [0]
+
+
 async def test_the_leader_is_not_deleted_without_a_successor(one, database):
     await one("zone.addserver", 0, server(1))
     database.members = database.members.promoted(ServerId(1), "disk")

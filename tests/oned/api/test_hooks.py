@@ -1,7 +1,7 @@
 """Hooks through the API, with real commands. The test starts the leader's runner itself."""
 
 import asyncio
-from base64 import b64decode
+from base64 import b64decode, b64encode
 from dataclasses import replace
 
 import pyone
@@ -14,8 +14,11 @@ from oned.controller import hook_runner
 from oned.controller.drivers.hook_executor import HookExecutor
 from oned.controller.tasks import Tasks
 from oned.model.access.acl import ALL, ObjectType
-from oned.resources.hooks import queue
+from oned.model.pools.encryption import AttributeCipher
+from oned.resources.hooks import queue, scripts
+from oned.resources.hooks.model import Hook
 from oned.resources.hooks.queue import QUEUE, Job
+from oned.resources.problems import hooks as hook_problems
 from oned.transactions import outbox
 from oned.transactions.streams import NoStreams
 from oned.transactions.vault import Vault
@@ -30,7 +33,7 @@ def run(server, tmp_path, monkeypatch):
     monkeypatch.setattr(hook_runner, "HEAD_START_SECONDS", 0)
 
     async def drain():
-        tasks, executor = Tasks(), HookExecutor(tmp_path, NoStreams())
+        tasks, executor = Tasks(), HookExecutor(tmp_path, NoStreams(), tmp_path)
         hook_runner.HookRunner(server.changes, tasks, executor.execute).load()
         await asyncio.wait_for(tasks.ended(), 60)
 
@@ -255,3 +258,95 @@ async def test_a_pod_runs_only_scripts(one, server, run, tmp_path):
 def test_the_event_port_is_configured_as_in_opennebula(arguments, options, slips):
     config = parse_config(f'HM_MAD = [ EXECUTABLE = "one_hm", ARGUMENTS = "{arguments}" ]')
     assert (config.events.options, len(config.slips)) == (options, slips)
+
+
+@pytest.fixture
+def key(server):
+    """Give the server a one_key."""
+    server.changes.services.observed.key_file = lambda: AttributeCipher(b"k" * 32)
+
+
+async def store(one, name, text):
+    await one("hook.setscript", name, b64encode(text.encode()).decode())
+
+
+@pytest.mark.usefixtures("key")
+async def test_a_stored_script_runs_in_place_of_a_file(one, run, typed, tmp_path, database):
+    async def output():
+        await one("group.allocate", f"g{database.applied}")
+        await run()
+        return b64decode((await records(one))[-1].EXECUTION_RESULT.STDOUT)
+
+    script = tmp_path / "tell.sh"
+    script.write_text("#!/bin/sh\necho stored $1\n")
+    assert (await typed("onehook", "script-add", script))[0] == 0
+    assert "tell.sh" in (await typed("onehook", "script-list"))[1]
+    assert (
+        b64encode(script.read_bytes()).decode() not in scripts.ROWS.get(database, "tell.sh").sealed
+    )
+    script.write_text("#!/bin/sh\necho file\n")
+    script.chmod(0o755)
+    await one("hook.allocate", 'NAME=h TYPE=api CALL=one.group.allocate COMMAND="./tell.sh a"')
+    assert await output() == b"stored a\n"
+    assert not list(tmp_path.glob(".hook-*"))
+    await store(one, "tell.sh", "echo newer")
+    assert await output() == b"newer\n"
+    assert (await typed("onehook", "script-delete", "tell.sh"))[0] == 0
+    assert await output() == b"file\n"
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "error"),
+    [
+        ("../a", "true", "name has up to"),
+        ("a", "", "1 byte to 128 KiB"),
+        ("a", "#" * (scripts.SIZE_MAX + 1), "1 byte to 128 KiB"),
+        ("a", "#!/bin/sh\r\n", "line ends of Windows"),
+    ],
+    ids=["path", "empty", "large", "windows"],
+)
+async def test_an_unusable_script_is_refused(one, database, name, text, error):
+    with pytest.raises(pyone.OneActionException, match=error):
+        await store(one, name, text)
+    assert database.applied == 0
+
+
+@pytest.mark.usefixtures("key")
+async def test_only_administrators_handle_scripts(one, as_user):
+    await one("user.allocate", "alice", "a-secret", "core")
+    await store(one, "a", "true")
+    for call in (("setscript", "a", "dHJ1ZQ=="), ("delscript", "a"), ("scripts",)):
+        with pytest.raises(pyone.OneAuthorizationException):
+            await as_user("alice:a-secret")(f"hook.{call[0]}", *call[1:])
+
+
+@pytest.mark.usefixtures("key")
+async def test_a_pod_neither_stores_nor_runs_a_stored_script(one, server):
+    await store(one, "a", "true")
+    pod = parse_config('RAFT_LEADER_HOOK = [ COMMAND = "kubernetes" ]')
+    services = server.changes.services
+    assert server.changes.read(scripts.content, "a") == b"true"
+    services.config = replace(services.config, leader_hook=pod.leader_hook)
+    assert server.changes.read(scripts.content, "a") is None
+    with pytest.raises(pyone.OneActionException, match="ConfigMap"):
+        await store(one, "a", "false")
+
+
+@pytest.mark.usefixtures("key")
+async def test_a_hook_is_a_problem_from_a_failure_until_a_success(one, run, server, database):
+    def failing():
+        body = Hook.load(database, 0).body()
+        return server.changes.read(
+            lambda call: [it.cause for it in hook_problems.of_hook(call, body)]
+        )
+
+    await store(one, "a", "exit 3")
+    await one("hook.allocate", "NAME=h TYPE=api CALL=one.group.allocate COMMAND=a")
+    assert failing() == []
+    await one("group.allocate", "g")
+    await run()
+    assert failing() == ["Exit code 3: see `onehook show 0 -e 0`."]
+    await store(one, "a", "true")
+    await one("hook.retry", 0, 0)
+    await run()
+    assert failing() == []

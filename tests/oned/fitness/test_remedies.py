@@ -44,8 +44,8 @@ FOREIGN = {
     TRIAL: rf"{_OF_KUBERNETES}|{_OF_MACHINES}|{_OF_UNITS}|bare metal|onedb (?!fsck --sqlite)",
     Installation(): rf"{_OF_KUBERNETES}|{_OF_UNITS}|oned zone|local zone",
 }
-ONLY_ON_MACHINES = {"backups_local", "move_pending"}
-"""Only the package's nightly job, and ``oned move``, can cause these problems."""
+ONLY_ON_MACHINES = {"backups_local", "move_pending", "no_authority"}
+"""Only the package's nightly job, ``oned move`` and ``oned pki serve`` can cause these problems."""
 
 IN_REFUSALS = {
     "settings": advice.SETTINGS,
@@ -60,7 +60,9 @@ IN_REFUSALS = {
 def all_advice(installation: Installation, monkeypatch) -> dict[str, str]:
     """Return the remedies of problems, and the other advice with variants, by name."""
     monkeypatch.setattr(advice, "_here", installation)
-    skipped = ONLY_ON_MACHINES if installation in (POD, TRIAL) else ()
+    skipped = ONLY_ON_MACHINES if installation in (POD, TRIAL) else set()
+    if installation == POD:
+        skipped = skipped | {"next_start"}  # The operator validates a pod's settings.
     texts = {
         name: remedy.fit(installation, "server-1")
         for name, remedy in remedies.ALL.items()

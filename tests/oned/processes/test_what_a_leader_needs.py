@@ -192,7 +192,11 @@ def test_the_server_that_has_a_hooks_script_takes_over(zone):
     zone.until_found(second, "dns.sh needs an interpreter that is missing")
     install(second, "#!/bin/sh\ntrue\n")
     zone.until_found(first, f"notice: has another version of dns.sh than server-{second}")
-    install(second, "#!/bin/sh\n")
+    for script in scripts:
+        script.unlink()
+    zone.until_found(first, "dns.sh is missing")
+    zone.call("one.hook.setscript", "dns.sh", "dHJ1ZQ==")
+    zone.until_fit()
 
 
 def test_a_failing_leader_hook_is_remembered_and_other_settings_are_named(tmp_path):

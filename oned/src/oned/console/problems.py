@@ -103,7 +103,9 @@ async def of_objects(
             name = labels.get(entry.oid) or f"#{entry.oid}"
             if first.noun == "backupjob":
                 name = f"The backup job {name}"
-            items.append(_item(entry, f"{page}/{entry.oid}", name))
+            elif first.noun == "hook":
+                name = f"The hook {name}"
+            items.append(_item(entry, page and f"{page}/{entry.oid}", name))
         if (more := len(visible_entries) - NAMED) > 0:
             rest = first._replace(text=f"{'have' if more > 1 else 'has'} this problem", cause="")
             items.append(_item(rest, page + _FILTERS.get(first.problem, ""), f"{more:,} more"))

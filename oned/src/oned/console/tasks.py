@@ -57,6 +57,8 @@ _METHODS = {
     "group.vlan": "Set VLAN rules",
     "groupquota.update": "Set the default quota of groups",
     "ha.evacuate": "Move off a failed host",
+    "hook.delscript": "Delete a script",
+    "hook.setscript": "Store a script",
     "host.fenced": "Confirm fencing",
     "host.flush": "Flush for maintenance",
     "host.forget": "Forget a host's SSH keys",

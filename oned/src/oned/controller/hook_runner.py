@@ -13,12 +13,12 @@ from oned.model.common import sealing
 from oned.model.tables import at_rest
 from oned.model.tables.orders import Target
 from oned.model.tables.row_changes import RowChange
-from oned.resources.hooks import invocation, log, queue
+from oned.resources.hooks import invocation, log, queue, scripts
 from oned.resources.hooks.model import Hook
 from oned.resources.hooks.queue import QUEUE, Job, Queued
 from oned.transactions.changes import Changes
 
-type Execute = Callable[[Invocation, Target | None], Awaitable[Outcome]]
+type Execute = Callable[[Invocation, Target | None, bytes | None], Awaitable[Outcome]]
 
 HEAD_START_SECONDS = 0.1
 """An idle hook waits this long, so that the caller gets its answer first, as in OpenNebula."""
@@ -28,7 +28,9 @@ _BATCH = "SELECT oid FROM hook_queue WHERE hook = ? LIMIT 64"
 _log = structlog.get_logger()
 
 
-async def no_commands(command: Invocation, _target: Target | None) -> Outcome:
+async def no_commands(
+    command: Invocation, _target: Target | None, _script: bytes | None
+) -> Outcome:
     """Return a "not run" outcome. This is the ``Execute`` of a server that runs no hooks."""
     return not_run(command.program, "This server runs no commands")
 
@@ -115,8 +117,9 @@ class HookRunner:
             return refuse("The hook is REMOTE, but the event has no host")
         try:
             command = invocation.build(hook, job.arguments, self._changes.services.config)
+            script = self._changes.read(scripts.content, command.program)
         except Failure as failure:
             return refuse(failure.text)
         command.environment["ONE_EVENT_ID"] = str(queued.oid)
         target = Target(job.driver, job.host) if hook.is_remote else None
-        return await self._execute(command, target)
+        return await self._execute(command, target, script)

@@ -160,7 +160,7 @@ HOOK_SCRIPT = Impairment(
     "hook_script",
     Severity.DEGRADED,
     "It lacks the script of a hook, or cannot run it",
-    "Copy the script from a server that has it, for example with 'onezone serversync'.",
+    "Store the script for all servers with 'onehook script-add FILE', or install the program.",
 )
 
 SETTINGS = Impairment(

@@ -309,6 +309,17 @@ TASK_FAILING = Problem(
     "Report the traceback in the server's log as a bug. If the failures go on, restart the server.",
 )
 
+NEXT_START = Problem(
+    "next_start",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "It would not start after a reboot: its systemd unit is not enabled, or its oned.conf or"
+    " oned.env on disk would be refused",
+    "Run 'oned check' there, and correct what it names.",
+    after_seconds=10.0,
+    notify_after_seconds=300,  # as while somebody edits the file
+)
+
 AUDIT_OFF = Problem(
     "audit_off",
     Severity.DEGRADED,
@@ -417,6 +428,17 @@ AUTHORITY = Problem(
     "The CA of a peer or API certificate has less than a year and a quarter of its lifetime"
     " left. Critical below 7 days and a twelfth",
     f"Rotate the CA, since no certificate outlasts it: see {cite('renew-certificates')}.",
+)
+
+NO_AUTHORITY = Problem(
+    "no_authority",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "All servers run, but none serves the zone's CA any more. A notice without the package",
+    "Run 'oned pki serve' on the server that has /etc/one/ca/ca.key. If none has,"
+    f" see {cite('replace-a-server#the-first-server-is-lost')}.",
+    after_seconds=20.0,
+    notify_after_seconds=300,
 )
 
 PUBLIC_CERTIFICATE = Problem(
@@ -709,6 +731,15 @@ IMAGE_ERROR = Problem(
     Subject.OBJECTS,
     "An image is in the state ERROR",
     "Delete the image, and create it again.",
+)
+
+HOOK_FAILED = Problem(
+    "hook_failed",
+    Severity.DEGRADED,
+    Subject.OBJECTS,
+    "The last execution of a hook has failed",
+    "Find it with 'onehook log --error', and read its output with 'onehook show HOOK -e ID'. Repair"
+    " the cause and run 'onehook retry HOOK ID', or delete the hook.",
 )
 
 FORMER_DEFAULTS = Problem(

@@ -62,6 +62,8 @@ _PACKAGE = {
     " there.",
     "descriptors": "See what holds them in /proc/PID/fd, or raise LimitNOFILE with 'systemctl edit"
     " opennebula' and restart this server.",
+    "no_authority": "Run 'systemctl start opennebula-ca' on the server that has /etc/one/ca/ca.key."
+    f" If none has, see {cite('replace-a-server#the-first-server-is-lost')}.",
     "unreachable": "Start it with 'systemctl start opennebula', lift its fence, or repair the"
     f" network. If it runs, read its log. If it is lost, see {cite('replace-a-server')}.",
 }
@@ -74,8 +76,8 @@ _LOCAL = {
     f" {{directory}}/{{server}}/peers'. For the API's certificate, see"
     f" {cite('certificates#issue-certificates-by-hand')}.",
     "descriptors": f"Raise the limit with 'ulimit -n', and in that shell run {_RESTART}.",
-    "hook_script": "Copy the script into {directory}/{server}/var/remotes/hooks.",
     "key": "Provide what the message names. The zone's keys are in {directory}.",
+    "next_start": "Run 'oned check -c {directory}/{server}/oned.conf', and correct what it names.",
     "recovery_key": "Move the recovery key out of {directory}.",
     "server_endpoint": "A local zone cannot move. In {directory}/{server}/oned.conf, restore the"
     f" ports that the zone lists, and run {_RESTART}.",

@@ -42,6 +42,8 @@ class Observed:
     """Returns True while this server cannot decrypt the zone's protected credentials."""
     has_marker: Callable[[str], bool] = lambda _text: False
     """Returns True if a text contains an encrypted credential that this server can decrypt."""
+    authorities: frozenset[str] = frozenset()
+    """The running servers that serve the zone's CA. Every server knows them."""
     peer_keys: Mapping[str, str] | None = None
     """The fingerprint of each peer's ``one_key``, or "" if it has none. None without a probe."""
 

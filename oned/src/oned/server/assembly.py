@@ -57,6 +57,7 @@ from oned.server import (
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.server.connection_resets import ConnectionResets
+from oned.server.enrolment import authority_probe
 from oned.server.moves.mover import Mover
 from oned.server.notifier.notifier import Notifier
 from oned.server.probes import catalogue as probes
@@ -310,6 +311,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:  # n
     admin.cloud = _build_cloud_scrapes(api, node, feed, config)
     observers.changed = feed.applied
     own_probes = probes.build(node, api, hooks, config, environment)
+    own_probes += authority_probe.build(node, api.changes.services.observed, config, environment)
     node.fitness.add(*_build_address_probes(api, node, peers, config, environment), *own_probes)
     admin.disk_wait = next(probe.waited for probe in own_probes if isinstance(probe, DiskProbe))
     index = ProblemIndex(api.changes, feed)

@@ -44,7 +44,7 @@ def build(
     api.changes.services.streams = ssh = SshDriver(
         environment.ssh_directory, timeouts=config.timeouts, stored=stored
     )
-    commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
+    commands = HookExecutor(environment.var / "remotes" / "hooks", ssh, environment.var)
     builtin = drivers(environment.ssh_directory, own_files, config.timeouts, stored)
     of_hosts = builtin[SSH]
     assert isinstance(of_hosts, SshDriver)

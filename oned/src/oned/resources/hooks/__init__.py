@@ -10,6 +10,7 @@ Begin with ``model``, then read ``queue``.
 - ``state_events`` and ``call_events`` build the events, and ``bodies`` renders their objects
 - ``public`` lists what subscribers may see of them
 - ``shared_calls`` passes the events of a federation's master on to the other zones
+- ``scripts`` stores the hooks' scripts for all servers
 - ``queue`` stores jobs, ``invocation`` builds their command lines, and ``log`` stores results
 """
 

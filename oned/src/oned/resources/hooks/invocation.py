@@ -30,7 +30,7 @@ def build(hook: Hook, arguments: str, config: Config) -> Invocation:
     uses_stdin = checks.is_yes(template, "ARGUMENTS_STDIN")
     words = " ".join(rest if uses_stdin else [*rest, arguments]).strip()
     is_script = _SCRIPT.fullmatch(program) is not None
-    if _is_in_pod(config) and not hook.is_remote:
+    if is_in_pod(config) and not hook.is_remote:
         if not is_script:
             raise internal_error(
                 "On Kubernetes, COMMAND must name a script in the ConfigMap of"
@@ -43,7 +43,7 @@ def build(hook: Hook, arguments: str, config: Config) -> Invocation:
         except ValueError as error:
             raise internal_error(f"Cannot split the hook's arguments: {error}") from None
     elif not is_script and not program.startswith("/"):
-        raise internal_error("COMMAND must be an absolute path, or a script in remotes/hooks")
+        raise internal_error("COMMAND must be an absolute path, or the name of a script")
     return Invocation(
         program=program,
         words=words,
@@ -53,7 +53,7 @@ def build(hook: Hook, arguments: str, config: Config) -> Invocation:
     )
 
 
-def _is_in_pod(config: Config) -> bool:
+def is_in_pod(config: Config) -> bool:
     """Return True if this server runs on Kubernetes, where its Raft leader hook is "kubernetes".
 
     There, the administrator of the Kubernetes operator decides which commands may run, and the

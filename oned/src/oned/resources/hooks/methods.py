@@ -15,7 +15,7 @@ from oned.model.common.resource import Resource, at_most
 from oned.model.pools import markup
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import rows
-from oned.resources.hooks import attributes, log, queue, shared_calls
+from oned.resources.hooks import attributes, log, queue, scripts, shared_calls
 from oned.resources.hooks.log import LOG
 from oned.resources.hooks.model import API, Hook
 from oned.template import Template
@@ -65,6 +65,7 @@ def register(registry: Registry) -> None:
         summary="Executions of hooks, as XML: failed (-1), all (0) or successful (1)",
     )
     verbs.register(registry, resource)
+    scripts.register(registry)
 
 
 def _complete(registry: Registry, call: Call, hook: Hook) -> None:

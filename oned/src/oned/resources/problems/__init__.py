@@ -6,6 +6,7 @@ datastore. Begin with ``sources``.
 - ``sources`` declares which rows to read for each type of object, and combines the results
 - ``hardware`` checks hosts and datastores
 - ``guests`` checks VMs, backup jobs, images and networks
+- ``hooks`` checks the hooks' last executions
 - ``affected`` defines the result, and its summary for the zone's list of problems
 
 ``oned.transactions.problem_index`` keeps the results current.

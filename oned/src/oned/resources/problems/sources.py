@@ -14,13 +14,15 @@ from oned.model.pools import search
 from oned.model.pools.objects import Kind
 from oned.model.vm_states import State
 from oned.resources.datastores.model import Datastore
+from oned.resources.hooks.log import LOG
+from oned.resources.hooks.model import Hook
 from oned.resources.hosts.gateway_placements import PLACEMENTS
 from oned.resources.hosts.maintenance import MOVERS
 from oned.resources.hosts.model import Host
 from oned.resources.images import model as images
 from oned.resources.networks.lease_rows import LEASES
 from oned.resources.networks.model import Network
-from oned.resources.problems import guests, hardware
+from oned.resources.problems import guests, hardware, hooks
 from oned.resources.problems.affected import Affected
 from oned.resources.secgroups.model import ERRORS, SecurityGroup
 from oned.resources.vm_sets.backupjobs.model import BackupJob
@@ -87,6 +89,7 @@ ALL = (
     Source(SecurityGroup.KIND, partial(guests.of_former_defaults, SecurityGroup, "secgroup")),
     Source(VirtualRouter.KIND, guests.of_gateway, {PLACEMENTS.name: "router_id"}),
     Source(BackupJob.KIND, guests.of_backup_job, {JOB_SCHEDULES.name: "vm"}),
+    Source(Hook.KIND, hooks.of_hook, {LOG.name: "hook"}),
     Source(images.Image.KIND, guests.of_image),
     Source(Vm.KIND, guests.of_vm_state, suspects=_FAILED_OR_PENDING),
     Source(Vm.KIND, guests.of_vm_console, suspects=_LISTENING),

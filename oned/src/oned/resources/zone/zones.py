@@ -11,6 +11,7 @@ from dataclasses import replace
 from oned.base.constants import SERVER_NAME
 from oned.base.errors import TemplateError
 from oned.fitness.conditions import is_refused
+from oned.manual import cite
 from oned.model import zones
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create
@@ -231,7 +232,7 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
 
     This also renews the key by which members recognize each other, so the removed server lacks it.
     If that server is this leader, it is told to step down instead, and its successor handles the
-    call. The last voter cannot be removed.
+    call. The last voter cannot be removed, nor a running server that alone has the zone's CA.
     """
     _require_own(call, oid, "Servers have to be deleted through the target zone endpoints")
     server_id = ServerId(number)
@@ -240,6 +241,9 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
         raise action_error("SERVER not found in zone")
     status = call.servers.status()
     configuration = call.servers.configuration()
+    member = configuration.get(server_id)
+    if member and configuration.voters - {server_id}:
+        _require_other_authority(call, member.name)
     if not (status.role is Role.LEADER and status.server_id == server_id):
         with Draft(call) as draft:
             del draft.update(zone).servers[server_id]
@@ -253,6 +257,18 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
         "Server was not deleted: it leads the zone, and no other server could take over"
     )
     return oid
+
+
+def _require_other_authority(call: Call, name: str) -> None:
+    """Raise ``Failure`` if the server ``name`` serves the zone's CA, and no other does.
+
+    A server that is down does not count: its CA may be lost already, and it must be replaceable.
+    """
+    if call.reader.observed.authorities == {name}:
+        raise action_error(
+            f"Only {name} has the zone's CA, which admits servers and renews certificates. Move"
+            f" the CA first: see {cite('uninstall#move-the-ca')}"
+        )
 
 
 def _without(configuration: Configuration, server_id: ServerId) -> Configuration | None:

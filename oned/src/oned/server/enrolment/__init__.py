@@ -13,6 +13,7 @@ nor any other machine has to read it. That service is the CA's port, or issuer. 
 - ``joining``: a new machine installs what it receives
 - ``applying``: with an open invitation, it first checks itself, and adapts the settings
 - ``lost_authority``: recovers the CA on another server, with the recovery key
+- ``authority_probe``: finds out which servers serve the CA
 - ``hook_scripts``: reads and installs the copy of ``remotes/hooks``
 - ``renewal``: renews certificates before they expire, or after a CA rotation
 - ``returning``: does so at the start of a server that has missed its renewal

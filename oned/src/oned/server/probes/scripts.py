@@ -2,7 +2,7 @@
 
 import hashlib
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path
@@ -11,6 +11,7 @@ from typing import NamedTuple
 from oned.controller.drivers.hook_executor import SCRIPT_BYTES_MAX
 from oned.fitness.impairments import HOOK_SCRIPT, Finding, listed
 from oned.leader_hooks.process import why_not_executable
+from oned.resources.hooks import scripts
 from oned.resources.hooks.model import Hook
 from oned.server.probes.files import Background, Watched, why_unreadable
 from oned.server.probes.repeated import Repeated
@@ -58,6 +59,7 @@ class Scripts(Repeated[Facts]):
     Args:
         hooks: returns the zone's hooks by trigger, as the same object until they change.
         directory: ``remotes/hooks``.
+        stored: returns the names of the scripts that the zone stores, which need no file.
     """
 
     name = "scripts"
@@ -69,11 +71,14 @@ class Scripts(Repeated[Facts]):
         hooks: Callable[[], Mapping[str, Iterable[Hook]]],
         directory: Path,
         leads: Callable[[], bool],
+        stored: Callable[[], Collection[str]] = tuple,
     ) -> None:
         super().__init__(leads)
         self._hooks = hooks
         self._directory = directory
+        self._stored = stored
         self._known: object = None
+        self._known_stored: Collection[str] = ()
         self._files: dict[Need, Watched[str]] = {}
         self._digests: dict[str, str] = {}
         self._background: Background[tuple[dict[str, str], dict[str, str]]] = Background()
@@ -82,11 +87,13 @@ class Scripts(Repeated[Facts]):
         """Return a phrase for each unusable script, by its path, and update the scripts'
         digests.
         """
-        if (hooks := self._hooks()) is not self._known:
-            self._known = hooks
+        hooks, stored = self._hooks(), self._stored()
+        if hooks is not self._known or stored != self._known_stored:
+            self._known, self._known_stored = hooks, stored
             self._files = {
                 need: Watched(self._directory / need.program, _digest)
                 for need in needs(chain.from_iterable(hooks.values()))
+                if scripts.name_of(need.program) not in stored
             }
         result = await self._background.result(self._look) if self._files else ({}, {})
         faults, self._digests = result or ({"": "cannot read the hooks' scripts in time"}, {})

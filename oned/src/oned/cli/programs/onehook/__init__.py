@@ -1,6 +1,6 @@
 """Declares ``onehook``, which manages scripts that run on API calls or state changes.
 
-``show`` and ``log`` are in ``commands``.
+``show``, ``log`` and the commands for scripts are in ``commands``.
 """
 
 from oned.cli.declare import ownership

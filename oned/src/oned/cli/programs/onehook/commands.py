@@ -1,7 +1,8 @@
-"""``onehook show`` and ``onehook log``."""
+"""``onehook show``, ``onehook log``, and the commands for stored scripts."""
 
-from base64 import b64decode
+from base64 import b64decode, b64encode
 from datetime import datetime
+from pathlib import Path
 
 import click
 
@@ -52,6 +53,13 @@ _EXECUTION = Section(
     ),
     18,
 )
+_SCRIPT_COLUMNS = (
+    Column("NAME", "What COMMAND calls it", 19, text("NAME"), left=True, adjusts=True),
+    Column("BYTES", "Its size", 6, text("SIZE")),
+    Column("STORED", "When it was stored", 15, local_time("TIME")),
+)
+_SCRIPT_BYTES = 128 * 2**10 + 1
+"""Enough for the server to see that a file is too large."""
 
 onehook = build(PROGRAM)
 
@@ -104,3 +112,36 @@ def log(
         print_document(records, form, lists=PROGRAM.lists)
     elif len(records):
         echo(Table(_COLUMNS).render(list(records)))
+
+
+@onehook.command("script-add")
+@argument("file")
+@connected
+def add_script(session: Session, file: str) -> None:
+    """Store a script for all servers, in place of any other of that name.
+
+    A hook runs it if its COMMAND begins with the file's name, without the directory.
+    """
+    path = Path(file)
+    try:
+        with path.open("rb") as source:
+            content = source.read(_SCRIPT_BYTES)
+    except OSError as error:
+        raise CommandError(f'"{file}" cannot be read: {error.strerror}') from None
+    session.call("one.hook.setscript", path.name, b64encode(content).decode())
+    echo(f"{path.name} is stored for all servers.")
+
+
+@onehook.command("script-list")
+@connected
+def list_scripts(session: Session) -> None:
+    """List the stored scripts."""
+    echo(Table(_SCRIPT_COLUMNS).render(list(session.document("one.hook.scripts"))))
+
+
+@onehook.command("script-delete")
+@argument("name")
+@connected
+def delete_script(session: Session, name: str) -> None:
+    """Delete a stored script."""
+    session.call("one.hook.delscript", name)
