@@ -181,6 +181,15 @@ def test_readme_begins_with_both_ways_in_and_the_tests():
     assert commands(ROOT / "README.md")[:3] == ["make run", "make up", "make test"]
 
 
+def test_readme_installs_with_the_commands_of_the_guides():
+    guides = [ROOT / "docs/how-to" / name for name in ("install-bare-metal.md", "install.md")]
+    installing = commands(ROOT / "README.md")[3:]
+    assert any(line.startswith("helm install") for line in installing)
+    assert set(installing) <= {line for guide in guides for line in commands(guide)}
+    manifest = HERE_DOCUMENT.search((ROOT / "README.md").read_text())[0]
+    assert manifest in guides[1].read_text()
+
+
 def test_readme_quotes_the_measured_failover_on_kubernetes():
     page = (ROOT / "docs/reference/performance.md").read_text()
     medians = re.findall(r"\| (?:is killed|loses its node's link) \| \d+ of \d+ \| ([\d.]+) ", page)
