@@ -227,7 +227,7 @@ monitoring:
 
 # test.zoneNamespace, test.zoneName: the zone that `helm test` writes to and reads from through its leader
 # Service. An empty name: only the operator is tested.
-# test.zoneTls: call the zone over HTTPS, which only one below level 9 may lack. The test sends no credentials, and looks at no certificate.
+# test.zoneTls: call the zone over HTTPS, which it may lack only until its upgrade is complete. The test sends no credentials, and looks at no certificate.
 test:
   zoneTls: true
   zoneNamespace: ""

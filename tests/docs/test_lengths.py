@@ -8,7 +8,8 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 GUIDES = ROOT / "docs/how-to"
-GUIDES_OF_0_6 = 47_247
+GUIDES_MAX = 34_782
+"""Without the upgrade guide, whose length depends on the number of releases."""
 
 
 def count_words(pages: Iterable[Path]) -> int:
@@ -28,5 +29,5 @@ def test_the_way_to_production_has_at_most_6000_words(installation: str):
     assert count_words([ROOT / "README.md", *pages]) <= 6000
 
 
-def test_the_guides_are_a_quarter_shorter_than_those_of_0_6():
-    assert count_words(GUIDES.glob("*.md")) <= GUIDES_OF_0_6 * 3 / 4
+def test_the_guides_stay_short():
+    assert count_words(set(GUIDES.glob("*.md")) - {GUIDES / "upgrade.md"}) <= GUIDES_MAX

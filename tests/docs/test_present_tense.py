@@ -6,17 +6,17 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-ABOUT_RELEASES = {"CHANGELOG.md", "upgrade.md", "upgrade-notes.md", "upgrade-notes", "versions.md"}
-PAGES = sorted(
-    page
-    for page in (*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md"))
-    if ABOUT_RELEASES.isdisjoint(page.relative_to(ROOT).parts)
-)
+ABOUT_RELEASES = {ROOT / "CHANGELOG.md", ROOT / "docs/how-to/upgrade.md"}
+PAGES = sorted({*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")} - ABOUT_RELEASES)
 
+RELEASE = r"0\.[1-9](?![\d%]|\.\d|\ (?:s|ms|seconds?|to|of|times)\b)"
+"""A number that may name a release, because neither a unit nor more digits follow it."""
 HISTORY = re.compile(
-    r"""\b(?:release|releases|OneZone|created\ (?:before|by))\ 0\.\d
-    | \b0\.\d\ (?:and|or)\ (?:earlier|later)
-    | \b(?:needs?|requires?)\ \[?(?:zone\ )?level\ \d""",
+    rf"""\b(?:releases?|OneZone|by|in|of|since|from|before|under|than|with|that)\ {RELEASE}
+    | \b0\.\d(?:'s|\ (?:and|or)\ (?:earlier|later))
+    | \|\ 0\.\d\ \|\ 0\.\d\ \|(?:\ \w+\ \|)?\ \|-  # the head of a table of releases
+    | \b(?:earlier|past)\ (?:releases?|versions\ of\ OneZone)\b
+    | \blevel\ [1-9]\b""",
     re.IGNORECASE | re.VERBOSE,
 )
 RESULT = re.compile(
@@ -35,7 +35,7 @@ def found(pattern: re.Pattern[str], pages: list[Path]) -> list[tuple[str, str]]:
     ]
 
 
-def test_only_the_changelog_and_upgrade_pages_speak_of_releases():
+def test_only_the_changelog_and_the_upgrade_guide_speak_of_releases():
     assert found(HISTORY, PAGES) == []
 
 
@@ -48,6 +48,11 @@ def test_no_page_is_a_scorecard_or_the_log_of_a_run():
     [
         ("Unlike release 0.2, it is kept.", True),
         ("This needs zone level 4.", True),
+        ("It has no effect since 0.8.", True),
+        ("It takes half of 0.6's time.", True),
+        ("Earlier releases kept it.", True),
+        ("| Figure | 0.6 | 0.7 | Ratio | |---|", True),
+        ("From 0.5 s, it takes a CPU share such as 0.5.", False),
         ("| failover | 0.4 | **missed** |", True),
         ("Measured on commit 280eebb.", True),
         ("It reopens its files after 0.2 s.", False),

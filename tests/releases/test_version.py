@@ -15,7 +15,7 @@ from hatchling.builders.wheel import WheelBuilder
 from lab import history
 from oned import __version__
 from oned.manual import attachments, pages
-from oned.model.tables.levels import LATEST
+from oned.model.tables.levels import FLOOR, LATEST
 from onezone_operator.config import Settings
 from onezone_operator.models.version import Version
 from onezone_operator.reconcile.servers.upgrade import ZONE_LEVELS
@@ -53,7 +53,7 @@ def test_the_changelog_calls_only_a_final_version_released():
     newest, remark = headings[0]
     assert newest == MINOR
     assert ("in development" in remark) == (".dev" in __version__)
-    assert {minor for minor, _ in headings} == {MINOR, *history.RELEASES}
+    assert {minor for minor, _ in headings} <= {MINOR, *history.RELEASES}
 
 
 @pytest.mark.skipif(not history.is_available(), reason="needs the commits of the releases")
@@ -75,9 +75,8 @@ def test_pages_install_this_version(page):
     assert set(re.findall(r"(?:--version |VERSION=|/oned:)(\d[\w.-]*)", text)) == {TAG}
 
 
-def test_the_table_of_releases_has_this_version():
-    row = f"| `{__version__}` | `{TAG}` | {LATEST:d} |"
-    assert row in (ROOT / "docs/reference/versions.md").read_text()
+def test_the_table_of_stored_formats_has_these_levels():
+    assert f"| {LATEST:d} | {FLOOR:d}; " in (ROOT / "docs/reference/versions.md").read_text()
 
 
 def test_the_operator_knows_this_release():

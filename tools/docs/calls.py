@@ -48,13 +48,13 @@ def build_calls() -> str:
             f"\n## {resource}\n\n| method | parameters | right | server | |\n|---|---|---|---|---|"
         )
         for method in group:
-            since = f". From zone level {method.level:d} on" if method.level > FLOOR else ""
+            remark = ". Refused until an upgrade is complete" if method.level > FLOOR else ""
             cells = (
                 f"`{method.name}`",
                 ", ".join(map(_shown, method.parameters)),
                 ", ".join(method.rights),
                 "leader" if method.where is Where.LEADER else "any",
-                method.help + since,
+                method.help + remark,
             )
             parts.append(f"| {' | '.join(cells)} |")
     return "\n".join(parts) + "\n"

@@ -160,7 +160,7 @@ reasons:
     means: A pod of FireEdge or OneFlow has not become ready, or has not ended, for ten minutes.
     do: 'Correct the image or its settings: [Sunstone and OneFlow](../how-to/sunstone.md#on-kubernetes).'
   Converting:
-    means: The zone converts the data of an earlier release, and serves no calls until it is done. The operator neither replaces nor restarts a server meanwhile.
+    means: The zone converts its stored data to the current format, and serves no calls until it is done. The operator neither replaces nor restarts a server meanwhile.
     do: Wait. The message says what the leader waits for.
   CopyNotOpened:
     means: The volumes or Secrets come from another namespace or OneZone, so the servers are fenced.
@@ -397,16 +397,16 @@ reasons:
     means: A task shows what it would do.
     do: Read `status.preview`, then set `spec.confirm`.
   ProtocolsSwitching:
-    means: A zone of 0.7 moves to HTTPS. Its level is held until the servers take both protocols, and the operator's clients have moved.
+    means: An upgraded zone moves to HTTPS. Its level is held until the servers take both protocols, and the operator's clients have moved.
     do: 'Nothing, unless the message says so: [Upgrade](../how-to/upgrade.md).'
   ReceiversPending:
-    means: The zone stores the receivers of `spec.notifications` only from level 9 on, and gets them only over HTTPS.
+    means: The zone stores the receivers of `spec.notifications` only once its upgrade is complete, and gets them only over HTTPS.
     do: Finish the upgrade, and release the level if it is held.
   ReceiversUnusable:
     means: The Secret of `notifications.secretRef` is missing or invalid. The zone keeps the receivers that it has.
     do: 'Correct the Secret: [notifications](../how-to/notifications.md#on-kubernetes).'
   PublicCertificatePending:
-    means: The zone stores a public certificate only from level 9 on, and gets its key only over HTTPS.
+    means: The zone stores a public certificate only once its upgrade is complete, and gets its key only over HTTPS.
     do: Finish the upgrade, and release the level if it is held.
   PublicCertificateUnusable:
     means: The Secret of `tls.publicSecretRef` is missing, invalid or expired. The zone keeps the certificate that it has.
@@ -521,7 +521,7 @@ reasons:
     means: The running servers cannot get this image, and keep theirs.
     do: 'Do what the message says: [hibernate the zone to upgrade it, or release its level](../how-to/upgrade.md#supported-upgrade-paths).'
   UpgradeWaiting:
-    means: A rolling upgrade waits until the zone has level 8, and its leader confirms that no data migration is running.
+    means: A rolling upgrade waits until the zone has the highest level of its release, and its leader confirms that no data migration is running.
     do: Wait. `onezone migrations` shows the progress.
   VolumeGrowing:
     means: A volume is being expanded.

@@ -4,7 +4,6 @@ tests/releases/xml has one file for each release, with what it added. Work on th
 leaves them alone. To record more, delete them and record again.
 """
 
-import re
 import tempfile
 from pathlib import Path
 
@@ -14,7 +13,6 @@ from tools.releases import xml_elements
 from tools.releases.records import Names, read, render
 
 RECORDS = commands.ROOT / "tests" / "releases"
-NOTES = commands.ROOT / "docs" / "reference" / "upgrade-notes" / "removed-names.md"
 SOURCE = "oned/src"
 
 Losses = set[tuple[str, str, str]]
@@ -28,19 +26,6 @@ def recorded() -> dict[str, Names]:
 
 def xml_losses(present: Names) -> Losses:
     return {(at, *each) for at, names in recorded().items() for each in names - present}
-
-
-def excused(heading: str) -> Losses:
-    """Read a table of the upgrade notes, whose first columns are releases, groups and names."""
-    section = NOTES.read_text().partition(f"\n## {heading}\n")[2].partition("\n#")[0]
-    rows = (line.split("|")[1:4] for line in section.splitlines() if re.match(r"\| \d", line))
-    return {
-        (release, group, name)
-        for releases, groups, names in rows
-        for release in re.findall(r"[\d.]+", releases)
-        for group in re.findall("`(.*?)`", groups)
-        for name in re.findall("`(.*?)`", names)
-    }
 
 
 def record() -> None:

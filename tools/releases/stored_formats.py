@@ -4,10 +4,10 @@ tests/releases/levels has one file for each recorded level. A line is a group, a
 names. The file of a released level is never rewritten.
 """
 
-import re
 from collections.abc import Iterable, Iterator
 from dataclasses import fields
 
+from lab import history
 from oned.agent.actions import declared as host_actions
 from oned.conversion import gate
 from oned.model.tables.levels import FIRST, LATEST
@@ -20,10 +20,10 @@ from oned.resources.vms import lifecycle
 from oned.resources.vms.methods import actions
 from oned.resources.vms.model import HistoryRecord
 from oned.storage import tables
+from onezone_operator.reconcile.servers.upgrade import ZONE_LEVELS
 from tools import commands
 
 RECORDS = commands.ROOT / "tests" / "releases" / "levels"
-VERSIONS = commands.ROOT / "docs" / "reference" / "versions.md"
 
 Formats = dict[str, list[str]]
 
@@ -64,11 +64,9 @@ def recorded(level: int) -> Formats:
 
 
 def last_released() -> int:
-    """Return the highest level of the releases that the docs list with a commit."""
-    found = re.findall(
-        r"^\|[^|]+\| [0-9a-f]{7,} \|.*\| (\d+) \|$", VERSIONS.read_text(), re.MULTILINE
-    )
-    return max(map(int, found))
+    """Return the zone level of the last release."""
+    major, minor = map(int, history.LAST_RELEASE.split("."))
+    return ZONE_LEVELS[major, minor]
 
 
 def record() -> None:

@@ -18,7 +18,6 @@ _WEIGHTS = {
     "docs/tutorial/*": 0.75,
     "docs/reference/requirements.md": 0.9,
     "docs/runbooks/*": 0.6,
-    "docs/reference/upgrade-notes/*": 0.15,
     "docs/development/*": 0.15,
     "docs/README.md": 0.1,
     "docs/*": 0.4,

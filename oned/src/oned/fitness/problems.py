@@ -482,7 +482,7 @@ CLOSED = Problem(
     "closed",
     Severity.DEGRADED,
     Subject.SERVER,
-    "The server refuses calls until the data of an earlier release is converted",
+    "The server refuses calls until the zone's data is converted to the current format",
     "Do what its text says, if it names an obstacle. Otherwise wait: the leader converts the data.",
     notify_after_seconds=300,
 )

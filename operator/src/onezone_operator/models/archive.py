@@ -38,4 +38,4 @@ class Archive(Model):
     and raft.logRetention, the archive gets a gap."""
 
     encrypted: bool | None = None
-    """Has no effect from zone level 9 on: the archive is always sealed."""
+    """Has no effect once an upgrade is complete: the archive is always sealed."""

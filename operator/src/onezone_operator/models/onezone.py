@@ -224,7 +224,7 @@ class OneZoneSpec(Model):
     change restarts the servers one by one."""
 
     strict_token_expiry: bool | None = None
-    """Has no effect since 0.8: a token never outlives the one that made it."""
+    """Has no effect: a token never outlives the one that made it."""
 
     tenant_namespaces: Annotated[
         list[NamespaceName],

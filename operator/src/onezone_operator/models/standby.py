@@ -77,8 +77,8 @@ class Standby(Model):
     were not archived. Force does not wait."""
 
     recovery_key_secret_ref: SecretReference | None = None
-    """Secret with the key recovery_key, only for an archive that 0.7 has encrypted. All servers
-    mount it. A change restarts them one by one."""
+    """Secret with the key recovery_key, only for archived files that one_key does not open. All
+    servers mount it. A change restarts them one by one."""
 
     @property
     def source(self) -> RestoreSource:
