@@ -9,7 +9,7 @@ ROOT = Path(__file__).resolve().parents[2]
 ABOUT_RELEASES = {ROOT / "CHANGELOG.md", ROOT / "docs/how-to/upgrade.md"}
 PAGES = sorted({*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")} - ABOUT_RELEASES)
 
-RELEASE = r"0\.[1-9](?![\d%]|\.\d|\ (?:s|ms|seconds?|to|of|times)\b)"
+RELEASE = r"0\.[1-9](?![\d%]|\.\d|\ (?:s|ms|seconds?|to|of|times|and\ \d+\ s)\b)"
 """A number that may name a release, because neither a unit nor more digits follow it."""
 HISTORY = re.compile(
     rf"""\b(?:releases?|OneZone|by|in|of|since|from|before|under|than|with|that)\ {RELEASE}

@@ -3433,7 +3433,7 @@ spec:
                     type: integer
                   encrypted:
                     type: boolean
-                    description: 'Has no effect from zone level 9 on: the archive is always sealed.'
+                    description: 'Has no effect once an upgrade is complete: the archive is always sealed.'
               standby:
                 description: Create the zone as a standby of another one. Remove it after the promotion,
                   which restarts the servers one by one.
@@ -3582,8 +3582,8 @@ spec:
                       the primary, and loses nothing. Disaster is retried until the primary shows no sign
                       of life, and loses the changes that were not archived. Force does not wait.
                   recoveryKeySecretRef:
-                    description: Secret with the key recovery_key, only for an archive that 0.7 has encrypted.
-                      All servers mount it. A change restarts them one by one.
+                    description: Secret with the key recovery_key, only for archived files that one_key
+                      does not open. All servers mount it. A change restarts them one by one.
                     required:
                     - name
                     type: object
@@ -4053,7 +4053,7 @@ spec:
                   or lower: 8. A change restarts the servers one by one.'
               strictTokenExpiry:
                 type: boolean
-                description: 'Has no effect since 0.8: a token never outlives the one that made it.'
+                description: 'Has no effect: a token never outlives the one that made it.'
               tenantNamespaces:
                 description: Other namespaces whose fixtures may use this zone. They must have a loginSecretRef.
                 maxItems: 1024

@@ -14,16 +14,16 @@ from oned.console.views.base import Json
 from oned.net.disconnects import Connection
 from oned.transactions.shares import Shares
 
-_PREVIEWS_PER_USER = 8
+PREVIEWS_PER_USER = 8
 """More than the six connections of a browser, so that one browser never reaches the limit."""
-_PREVIEWS_MAX = 256
+PREVIEWS_MAX = 256
 
 
 class FormRequests:
     """The previews and submits in progress on one server."""
 
     def __init__(self) -> None:
-        self._previews = Shares(_PREVIEWS_MAX, _PREVIEWS_PER_USER)
+        self._previews = Shares(PREVIEWS_MAX, PREVIEWS_PER_USER)
         self._submits: dict[tuple[str, str], asyncio.Future[Json | None]] = {}
 
     async def preview(self, viewer: Viewer, filled: submits.Filled, connection: Connection) -> Json:
