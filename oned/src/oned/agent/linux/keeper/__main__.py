@@ -14,10 +14,15 @@ from logging.handlers import RotatingFileHandler
 from pathlib import Path
 from typing import IO
 
+from oned.agent.errors import Failed
 from oned.agent.linux.keeper import mailbox
 from oned.agent.linux.keeper.loop import Keeper
+from oned.agent.linux.keeper.namespace import run
 
 _LOCK_SECONDS = 10
+_SCOPE_SECONDS = 5
+_SYSTEMD = Path("/run/systemd/system")
+_TASKS = 16384
 _LOG_BYTES = 256 * 1024
 _FILES = 16384
 """Each gateway takes four descriptors."""
@@ -44,6 +49,7 @@ def main() -> None:
             lock.write(f"{pid} {mailbox.VERSION}")
             return
         _detach()
+        _leave_login_scope()
         try:
             Keeper().run()
         except Exception:
@@ -95,6 +101,29 @@ def _detach() -> None:
             os.dup2(nothing.fileno(), descriptor)
     handler = RotatingFileHandler(mailbox.LOG, maxBytes=_LOG_BYTES, backupCount=1)
     logging.basicConfig(format="%(asctime)s %(message)s", handlers=[handler])
+
+
+def _leave_login_scope() -> None:
+    """Move into a scope of its own if the host has systemd, and wait for that. A failure is logged.
+
+    Otherwise it and the gateways' programs would end with the agent's login, which logind kills
+    under KillUserProcesses, or on ``loginctl terminate-user``.
+    """
+    if not _SYSTEMD.is_dir():
+        return
+    pid = str(os.getpid())
+    unit = f"onezone-gateways-{pid}.scope"
+    manager = "org.freedesktop.systemd1", "/org/freedesktop/systemd1"
+    method = "org.freedesktop.systemd1.Manager", "StartTransientUnit", "ssa(sv)a(sa(sv))"
+    properties = "2", *("PIDs", "au", "1", pid), *("TasksMax", "t", str(_TASKS))
+    try:
+        run("busctl", "call", *manager, *method, unit, "fail", *properties, "0")
+    except (Failed, OSError) as error:
+        logging.getLogger(__name__).warning("The keeper stays in its login session: %s", error)
+        return
+    deadline = time.monotonic() + _SCOPE_SECONDS
+    while unit not in Path("/proc/self/cgroup").read_text() and time.monotonic() < deadline:
+        time.sleep(0.02)
 
 
 if __name__ == "__main__":

@@ -46,6 +46,7 @@ class Instance:
 
     def __init__(self, gateway_id: int) -> None:
         """Adopt what an earlier keeper has left of this gateway, if anything."""
+        self._id = gateway_id
         self._namespace = Namespace(layout.namespace(gateway_id))
         self._directory = directory = mailbox.ROOT / str(gateway_id)
         self._applied: _Applied | None = mailbox.read(directory / "applied.json")
@@ -65,6 +66,8 @@ class Instance:
     def apply(self, gateway: Gateway, protected: list[str]) -> None:
         """Build the gateway, or change only the parts that differ. Raises ``Failed``."""
         layout.check(gateway)
+        if gateway["id"] != self._id:
+            raise Failed(f"The settings are those of gateway {gateway['id']}")
         old = self._applied
         former_peer = old["former_peer"] if old else None
         if old and old["gateway"]["peer"] not in (gateway["peer"], None):

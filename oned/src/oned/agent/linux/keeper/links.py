@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import ctypes
+import fcntl
 import socket
+import struct
 from collections.abc import Iterator
 
 from oned.agent.formats import gateway_layout as layout
@@ -33,6 +36,9 @@ _TAKEOVER = {
     "netfilter/nf_conntrack_tcp_loose": 1,
     "netfilter/nf_conntrack_tcp_be_liberal": 1,
 }
+_USERSPACE_SWITCH = "ovs-netdev"
+"""The interface that a host has if Open vSwitch uses its userspace datapath."""
+_SIOCETHTOOL, _ETHTOOL_STXCSUM = 0x8946, 0x17
 
 
 def create(namespace: Namespace, gateway: Gateway) -> None:
@@ -41,6 +47,7 @@ def create(namespace: Namespace, gateway: Gateway) -> None:
     What exists already stays as it is.
     """
     namespace.create()
+    has_userspace_switch = any(name == _USERSPACE_SWITCH for _, name in socket.if_nameindex())
     with namespace.entered():
         present = {name for _, name in socket.if_nameindex()}
         for scope in ("all", "default"):
@@ -60,6 +67,17 @@ def create(namespace: Namespace, gateway: Gateway) -> None:
         )
         for control in map(layout.control_link, layout.sides(gateway)):
             set_kernel({f"ipv6/conf/{control}/disable_ipv6": 1})
+        for name, side in layout.sides(gateway).items():
+            if has_userspace_switch and "tags" in side:
+                _compute_checksums(name)
+
+
+def _compute_checksums(interface: str) -> None:
+    """Turn an interface's offloading of checksums off, since a userspace switch adds none."""
+    setting = (ctypes.c_uint32 * 2)(_ETHTOOL_STXCSUM, 0)
+    request = struct.pack("16sP16x", interface.encode(), ctypes.addressof(setting))
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as control:
+        fcntl.ioctl(control, _SIOCETHTOOL, request)
 
 
 def commands(gateway: Gateway) -> Iterator[str]:

@@ -6,13 +6,12 @@ The loop itself never waits for a program. A few threads do that, one *job* for 
 from __future__ import annotations
 
 import logging
-import os
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 
-from oned.agent.errors import AgentError
+from oned.agent.errors import AgentError, Failed
 from oned.agent.formats import gateway_layout as layout
 from oned.agent.gateways.guard import Guard, Surroundings
 from oned.agent.linux.keeper import mailbox
@@ -37,17 +36,22 @@ class _Kept:
         self.gateway: Gateway | None = None
         self.guard = Guard(host)
         self.status = Status(generation="", role="starting", reason="")
-        self.is_gone = False
         self._key = key
         self._pool = pool
         self._instance = Instance(int(key))
         self._job: Future[None] | None = None
-        self._tried: tuple[Gateway | None, list[str]] | None = None
+        self._tried: tuple[Gateway | None, list[str] | None] | None = None
         self._error = ""
         self._retry_at = 0.0
         self._verdict = ""
 
-    def step(self, protected: list[str], now: float) -> bool:
+    @property
+    def is_gone(self) -> bool:
+        """Whether it is destroyed, and has not been wanted again since."""
+        is_destroyed = self._tried is not None and self._tried[0] is None and not self._error
+        return is_destroyed and self._job is None
+
+    def step(self, protected: list[str] | None, now: float) -> bool:
         """Start the job that is due, or watch the gateway. Return True while a change is open."""
         if self._job and not self._job.done():
             return True
@@ -63,14 +67,15 @@ class _Kept:
             self._examine()
         return False
 
-    def _change(self, gateway: Gateway | None, protected: list[str]) -> None:
+    def _change(self, gateway: Gateway | None, protected: list[str] | None) -> None:
         """Build, update or destroy the gateway. This is a job."""
         if gateway is None:
             self._instance.destroy()
+        elif protected is None:
+            raise Failed(f"{mailbox.PROTECTED} is missing or damaged")
         else:
             self._instance.apply(gateway, protected)
             self._instance.supervise(is_withheld=bool(self._verdict))
-        self.is_gone = gateway is None
         self._error = ""
 
     def _watch(self, now: float) -> bool:
@@ -124,13 +129,13 @@ class Keeper:
         self._host = Surroundings(leader_at=time.monotonic())  # An agent has just started it.
         self._pool = ThreadPoolExecutor(_THREADS)
         self._kept: dict[str, _Kept] = {}
-        self._protected: list[str] = []
+        self._protected: list[str] | None = None
         self._heard = mailbox.stamp(mailbox.HEARD)
         self._mark = mailbox.Watched(mailbox.MARK)
         self._inbox: object = None
         self._state: mailbox.State | None = None
         former: mailbox.State | None = mailbox.read(mailbox.STATE)
-        for key in filter(str.isdecimal, os.listdir(mailbox.ROOT)):
+        for key in mailbox.keys(mailbox.ROOT):
             kept = self._kept[key] = _Kept(key, self._host, self._pool)
             kept.status = (former["gateways"] if former else {}).get(key, kept.status)
 
@@ -166,12 +171,15 @@ class Keeper:
         return any(steps)
 
     def _read_inbox(self) -> None:
-        """Read the protected networks and the wanted gateways."""
-        for key in filter(str.isdecimal, os.listdir(mailbox.WANTED)):
+        """Read the protected networks and the wanted gateways. Damage lifts no protection."""
+        for key in mailbox.keys(mailbox.WANTED):
             if key not in self._kept:
                 self._kept[key] = _Kept(key, self._host, self._pool)
         for kept in self._kept.values():
             kept.gateway = kept.wanted.read()
         # Last, since an agent writes them before the gateways that must obey them.
-        if (protected := mailbox.read(mailbox.PROTECTED) or []) != self._protected:
-            self._protected = layout.networks(protected)
+        if (protected := mailbox.read(mailbox.PROTECTED)) not in (None, self._protected):
+            try:
+                self._protected = layout.networks(protected)
+            except Failed as error:
+                _log.warning("%s", error)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import re
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypedDict
@@ -54,6 +55,11 @@ class Watched:
         if (current := stamp(self._path)) != self._stamp:
             self._stamp, self._value = current, read(self._path)
         return self._value
+
+
+def keys(directory: Path) -> list[str]:
+    """Return the names in a directory that are IDs. No two of them mean the same gateway."""
+    return [it for it in os.listdir(directory) if re.fullmatch("0|[1-9][0-9]*", it)]
 
 
 def stamp(path: Path) -> object:
