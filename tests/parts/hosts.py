@@ -142,8 +142,8 @@ HOSTS = (
         "gateways",
         "real gateways translate and filter packets, and survive their hosts; guests of two"
         " tenants use only DHCP",
-        files("tests/cloud", "gateway_packets gateway_takeover gateways"),
-        needs=("host lab",),
+        files("tests/cloud", "gateway_packets gateway_ports gateway_takeover gateways"),
+        needs=("host lab", "Open vSwitch"),
         workers_per_cpu=0,
         inputs=(*GUESTS, "networks", "cli"),
     ),

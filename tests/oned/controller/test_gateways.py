@@ -1,6 +1,7 @@
 """The leader places gateways, and sends each host only what it lacks."""
 
 import asyncio
+import re
 from collections import Counter
 from contextlib import asynccontextmanager, closing
 from types import SimpleNamespace
@@ -12,16 +13,20 @@ from oned.controller.drivers.dummy import DummyConnection
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.tasks import Tasks
 from oned.model import comparison
+from oned.model.calls.failures import Failure
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts import maintenance, reports
 from oned.resources.hosts.gateway_placements import PLACEMENTS
 from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.networks.model import Network
 from oned.resources.problems import guests
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.scheduler import emptying
+from oned.resources.zone.restores import baseline
+from oned.resources.zone.restores import gateways as restored_gateways
 from proof.sim.clock import Clock
 from proof.sim.loop import Agenda, Loop
-from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known, new_call
 from tests.oned.resources.support.gateway_zone import Zone
 from tests.oned.resources.support.scheduling_zone import parse
 
@@ -31,6 +36,7 @@ class Machine(DummyConnection):
 
     def __init__(self, name, leader):
         super().__init__(name)
+        self.stored = {}
         self.leader, self.is_up, self.is_broken, self.kept, self.protected = (
             leader,
             True,
@@ -40,7 +46,12 @@ class Machine(DummyConnection):
         )
 
     async def ask(self, query):
+        if query["query"] == "survey-gateways":
+            page = [it for oid, it in sorted(self.stored.items()) if oid > query["after"]]
+            return {"outcome": "done", "details": {"gateways": page[:1]}}
         result = await super().ask(query)
+        self.stored |= {it["id"]: it for it in query["gateways"]}
+        self.stored = {oid: it for oid, it in self.stored.items() if str(oid) in query["wanted"]}
         self.kept, self.protected = result["details"]["gateways"], query["protected"]
         for status in self.kept.values() if self.is_broken else ():
             status.update(generation="", role="failed", reason="keepalived is missing")
@@ -95,7 +106,7 @@ class Leader:
 
     def _rows(self):
         found = {}
-        for table in (*sorted(gateways.TABLES), "host_pool"):
+        for table in (*sorted(gateways.TABLES), "host_pool", "system_attributes"):
             columns = self.known.rows(f"SELECT name, pk FROM pragma_table_info('{table}')")
             width = sum(bool(is_key) for _, is_key in columns)
             for row in self.known.rows(f"SELECT * FROM {table}"):
@@ -110,6 +121,8 @@ class Leader:
             before, after = former.get((table, key)), self.rows.get((table, key))
             if before != after and table == "host_pool":
                 self.gateways.follow_host(key[0], after and Host.parse(after["body"]))
+            elif before != after and table == "system_attributes":
+                self.gateways.follow_attribute(key[0])
             elif before != after:
                 self.gateways.follow(RowChange(table, key[0], before, after))
 
@@ -294,17 +307,6 @@ def test_a_disabled_host_keeps_a_gateway_only_if_no_other_takes_it(leader):
         assert leader.roles().keys() == {second, 3 - first - second}
 
 
-def test_a_restored_zone_removes_unknown_gateways_once_it_has_compared_their_host(idle):
-    machine = idle.machines[0]
-    machine.kept = {"7": {"generation": "later", "role": "active", "reason": ""}}
-    with idle.known.draft() as draft:
-        comparison.put_source(draft, comparison.Source("kvm-a"))
-    assert not idle.settle(lambda: idle.report(0))
-    with idle.known.draft() as draft:
-        comparison.SOURCES.put(draft, comparison.host_key("kvm-a"), None)
-    assert (idle.settle(), machine.kept) == ([[]], {})
-
-
 def test_only_prepared_hosts_get_gateways(idle):
     idle.zone.set("host", 1, "GATEWAYS=NO")
     for number in range(3):
@@ -326,3 +328,181 @@ def test_one_host_is_enough(idle):
     idle.zone.network()
     idle.settle()
     assert (idle.roles(), idle.problems()) == ({0: "ACTIVE"}, [("gateway_standby", True)])
+
+
+def vlan(zone, network):
+    return Network.load(zone.known, network).vlan_id
+
+
+def explicit(zone, number, more=""):
+    text = f"NAME=again VN_MAD=vxlan PHYDEV=eth1 VLAN_ID={number} {more}"
+    return zone.call("vn.allocate", parse(text), -1)
+
+
+@pytest.mark.parametrize("first", ["", "vrouter.delete"])
+def test_nobody_else_gets_the_vlan_of_a_gateway_that_a_lost_host_may_run(leader, first):
+    zone, number = leader.zone, vlan(leader.zone, 1)
+    zone.call("group.vlan", 1, parse(f'RULE=[ID="{number}-9", SCOPE=VLAN_ID]'))
+    leader.lose(lost := leader.host("ACTIVE"))
+    if first:
+        zone.call(first, 0)
+        leader.settle()
+    zone.call("vn.delete", 1)
+    leader.settle()
+    with pytest.raises(Failure, match=f"onehost fenced {lost}"):
+        explicit(zone, number)
+    assert vlan(zone, zone.network("", name="next")) != number
+    leader.settle(leader.begin_term)
+    leader.recover(lost)
+    assert vlan(zone, explicit(zone, number)) == number
+
+
+def test_a_network_keeps_the_former_vlan_of_its_gateway(leader):
+    zone, number = leader.zone, vlan(leader.zone, 1)
+    leader.lose(leader.host("ACTIVE"))
+    zone.set("vn", 1, "VLAN_ID=77")
+    zone.call("vn.delete", 1)
+    leader.settle()
+    with pytest.raises(Failure, match="may still use"):
+        explicit(zone, number)
+
+
+def test_a_gateway_follows_the_bandwidth_limits_of_its_public_network(leader):
+    leader.zone.set("vn", 0, "OUTBOUND_AVG_BW=500")
+    assert leader.settle() == [[0], [0]]
+    outside = leader.machines[leader.host("ACTIVE")].stored[0]["outside"]
+    assert outside["limits"] == {"outbound": {"average": 500}}
+
+
+@pytest.fixture
+def restored(idle):
+    """Return a function that gives ``idle``'s hosts to a new zone, in which ``replay`` has run."""
+    made = []
+
+    def restore(replay=lambda zone: None):
+        idle.settle()
+        idle.settle(idle.tasks.cancel_all, follows=False)
+        made.append(leader := Leader(Zone(known)))
+        replay(leader.zone)
+        leader.settle()
+        with known.draft() as draft:
+            baseline.begin(draft, None, {})
+        leader.machines = idle.machines
+        for machine in leader.machines:
+            machine.leader = leader
+        leader.settle(leader.begin_term, follows=False)
+        return leader
+
+    with closing(Known()) as known:
+        yield restore
+        for leader in made:
+            leader.settle(leader.tasks.cancel_all, follows=False)
+            leader.loop.bury()
+
+
+def running(leader):
+    return [dict(it.stored) for it in leader.machines]
+
+
+def reclaim(leader, mode="", oid=0, *, check_only=False):
+    answer = leader.zone.call("zone.reclaimgateway", 0, oid, check_only, mode)
+    return " ".join(re.findall("<(?:RESULT|OBSTACLE)>([^<]*)", answer))
+
+
+def publish(zone):
+    zone.network()
+    zone.guest()
+    zone.forward("VM_ID=0 PUBLIC_PORT=8000:8010 PORT=80")
+    zone.forward("VM_ID=0 PROTOCOL=ALL")
+
+
+def test_a_restore_keeps_a_later_gateway_and_reclaim_brings_it_back(idle, restored):
+    publish(idle.zone)
+    number = vlan(idle.zone, 1)
+    leader = restored()
+    zone, before = leader.zone, running(leader)
+    assert sum(map(len, before)) == 2
+    assert "the database lacks it" in zone.call("zone.differences", 0)
+    assert zone.public() == ([2, 3], 0)
+    assert vlan(zone, zone.network("", name="other")) != number
+    assert f"BRIDGE=onebr1, the VLAN or VXLAN ID {number}" in reclaim(leader)
+    again = "BRIDGE=onebr1 AR=[TYPE=IP4, IP=10.0.0.1, SIZE=254]"
+    with pytest.raises(Failure, match="Gateway 0 still serves"):
+        explicit(zone, number, f"{again} GATEWAY_TO=public")
+    zone.call("vn.chown", network := explicit(zone, number, again), ALICE.uid, ALICE.gid)
+    zone.known.decide(restored_gateways.hold_again, [0])
+    assert "blocked reclaim the VM with the address 10.0.0.2" in reclaim(leader)
+    zone.guest(network=network)
+    assert reclaim(leader, check_only=True) == "ready"
+    leader.settle()
+    assert running(leader) == before
+    assert (reclaim(leader), reclaim(leader)) == ("done", "none")
+    leader.settle()
+    assert (zone.public(), zone.shown("vrouter", 0, "UNAME")) == (([2, 3], 2), ["alice"])
+    assert leader.roles() == idle.roles()
+    for old, new in zip(before, running(leader), strict=True):
+        for key in ("forwards", "outside", "rank"):
+            assert [it[key] for it in old.values()] == [it[key] for it in new.values()]
+
+
+def test_a_dismissed_gateway_keeps_its_addresses_until_its_hosts_have_removed_it(idle, restored):
+    publish(idle.zone)
+    leader = restored()
+    leader.lose(lost := idle.host("ACTIVE"))
+    assert reclaim(leader, "dismiss") == "done"
+    leader.settle()
+    assert (leader.roles(), leader.zone.public()) == ({lost: "LEAVING"}, ([2, 3], 0))
+    leader.recover(lost)
+    assert (leader.roles(), leader.zone.public()) == ({}, ([], 0))
+    assert not any(running(leader))
+
+
+@pytest.mark.parametrize(
+    ("mode", "ports", "leased"), [("", ["8000:8010", None], [2, 3]), ("dismiss", ["22"], [2])]
+)
+def test_later_forwards_stay_until_a_person_decides(idle, restored, mode, ports, leased):
+    publish(idle.zone)
+    leader = restored(lambda it: (it.network(), it.guest(), it.forward("VM_ID=0 PUBLIC_PORT=22")))
+    zone = leader.zone
+    assert (leader.sent.count([0]), zone.public()) == (0, ([2, 3], 1))
+    assert leader.problems() == [("gateway_standby", False)]
+    for change in (
+        lambda: zone.forward("VM_ID=0 PUBLIC_PORT=23"),
+        lambda: zone.call("vrouter.delforward", 0, int(zone.forwards()[0])),
+        lambda: zone.call("vrouter.delete", 0),
+    ):
+        with pytest.raises(Failure, match="onezone reclaim"):
+            change()
+    assert reclaim(leader, mode) == "done"
+    leader.settle()
+    assert (zone.forwards("PUBLIC_PORT"), zone.public()[0]) == (ports, leased)
+    assert len(leader.machines[leader.host("ACTIVE")].stored[0]["forwards"]) == len(ports)
+    assert leader.problems() == []
+
+
+def test_an_unchanged_gateway_does_not_differ(idle, restored):
+    publish(idle.zone)
+    leader = restored(publish)
+    leader.zone.forward("VM_ID=0 PUBLIC_PORT=22")
+    assert leader.settle() == [[0], [0]]
+    leader.settle(leader.begin_term)
+    assert "GATEWAY" not in leader.zone.call("zone.differences", 0)
+
+
+def test_a_gateway_that_a_restore_revives_leaves_a_later_one_its_address(idle, restored):
+    idle.zone.call("vn.delete", idle.zone.network())
+    text = "NAME=g TYPE=GATEWAY NIC=[NETWORK_ID={}] NIC=[NETWORK_ID=0, IP=192.0.2.2]"
+    network = idle.zone.network("AR=[TYPE=IP4, IP=10.0.0.1, SIZE=9]")
+    idle.zone.call("vrouter.allocate", parse(text.format(network)))
+    leader = restored(lambda it: it.network())
+    outsides = {oid: bool(it["outside"]) for own in running(leader) for oid, it in own.items()}
+    assert outsides == {0: False, 1: True}
+
+
+def test_a_restored_zone_sends_nothing_before_it_has_compared_the_host(idle):
+    with idle.known.draft() as draft:
+        for name in "abc":
+            comparison.put_source(draft, comparison.Source(f"kvm-{name}"))
+    idle.settle(lambda: None)
+    idle.machines[0].kept = {"7": {"generation": "later", "role": "active", "reason": ""}}
+    assert not idle.settle(lambda: idle.report(0))

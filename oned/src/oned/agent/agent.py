@@ -134,6 +134,8 @@ class Agent:
                 return await self._rules.enforce(query)
             if query["query"] == "gateways":
                 return await self._gateways.keep(query)
+            if query["query"] == "survey-gateways":
+                return self._gateways.survey(query["after"])
             if query["query"] == "group-lock":
                 return await group_locks.answer(self._system, self._leader.token["history"], query)
             if query["query"] == "footprints":

@@ -137,6 +137,7 @@ _METHODS = {
     "zone.delcertificate": "Remove the public certificate",
     "zone.delreceiver": "Remove a receiver",
     "zone.reclaim": "Reclaim a VM",
+    "zone.reclaimgateway": "Reclaim a gateway",
     "zone.giveup": "Stop waiting for a host",
     "zone.handover": "Hand over to a standby",
     "zone.holdlevel": "Hold or release the level",

@@ -22,6 +22,7 @@ from msgspec.structs import replace
 from oned.agent.backoff import Backoff
 from oned.agent.protocol import Query, Result
 from oned.agent.protocol.records import Page, RosterQuery, StoredRoster
+from oned.controller import gateway_survey
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
@@ -41,7 +42,14 @@ from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
 from oned.resources.vms.model import Vm
 from oned.resources.vms.records.envelope import Unreadable
-from oned.resources.zone.restores import differences, progress, rosters, sightings, sources
+from oned.resources.zone.restores import (
+    differences,
+    gateways,
+    progress,
+    rosters,
+    sightings,
+    sources,
+)
 from oned.resources.zone.restores.sightings import Sighting
 from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import pause
@@ -177,6 +185,7 @@ class Comparer:
             if self._has_other_networks:
                 self._has_other_networks = False
                 await self._in_batches(progress.hold_again, differences.ids(self._reader))
+                await self._in_batches(gateways.hold_again, gateways.ids(self._reader))
             if self._has_news:
                 self._has_news = False
                 await self._conclude()
@@ -249,6 +258,9 @@ class Comparer:
                 return
             source = replace(source, status=Status.AWAITED, error="")
             by_vm, mounts, error = await self._survey(source, host)
+            if source.hypervisor:
+                ask = partial(self._query, host)
+                await gateway_survey.compare(self._changes, host, ask, notes_empty=False)
             if not source.is_shared:
                 await self._read_roster(host)
                 await self._read_shared(host, mounts)
@@ -283,11 +295,15 @@ class Comparer:
             async with self._deciding:
                 await self._changes.decide(sources.await_hosts, later)
 
-    async def _ask[T](self, host: str, query: Query, answer: type[T]) -> T:
-        """Return the details of a host's result as an ``answer``, or raise ``Unreachable``."""
+    async def _query(self, host: str, query: Query) -> Result:
+        """Return a host's result for a query, or raise ``Unreachable``."""
         timeouts = self._changes.services.config.timeouts
         factor = max(timeouts.factor(name) for name in ("ssh", "libvirt", "mount"))
-        result = await self._links.ask(Target(SSH, host), query, SERVER.uid, factor)
+        return await self._links.ask(Target(SSH, host), query, SERVER.uid, factor)
+
+    async def _ask[T](self, host: str, query: Query, answer: type[T]) -> T:
+        """Return the details of a host's result as an ``answer``, or raise ``Unreachable``."""
+        result = await self._query(host, query)
         if result["outcome"] != "done":
             raise Unreachable(result.get("message", ""))
         try:

@@ -416,6 +416,8 @@ class Controller:
         elif self._leadership is not None:
             for change in changes:
                 self._leadership.comparer.row_changed(change)
+                if change.table == attributes.TABLE:
+                    self._leadership.gateways.follow_attribute(str(change.key))
                 if change.table != attributes.TABLE:
                     self._leadership.changed(change)
                 elif change.key == membership.NAME:

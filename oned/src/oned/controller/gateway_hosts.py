@@ -18,6 +18,7 @@ import structlog
 from oned.agent.backoff import Backoff
 from oned.agent.protocol import Report
 from oned.agent.protocol.gateways import Gateway, KeepGateways, Status
+from oned.controller import gateway_survey
 from oned.controller.drivers.interface import Connection, Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
@@ -31,13 +32,16 @@ from oned.net import resolver
 from oned.resources.hosts import fences, outlines
 from oned.resources.hosts.gateway_placements import PLACEMENTS, Placement, Role
 from oned.resources.hosts.records import ADDRESSES
+from oned.resources.networks import vlan_ids
 from oned.resources.networks.lease_rows import LEASES
 from oned.resources.networks.model import Network
-from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, RETIRED, Retired
+from oned.resources.vm_sets.vrouters import gateway_differences
+from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, RETIRED
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nics
 from oned.resources.vrouters.gateways import placing, wanted
+from oned.resources.vrouters.gateways.placing import Removal
 from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import pause
 
@@ -62,6 +66,7 @@ TABLES = frozenset(
         PLACEMENTS.name,
         FORWARDS.name,
         RETIRED.name,
+        vlan_ids.RETIRED.name,
         LEASES.name,
         _ROUTERS,
         _NETWORKS,
@@ -141,7 +146,7 @@ class GatewayHosts:
                 self._outdate([int(row["router_id"] or 0)])
         elif not self._hosts or not row:
             self._protected = None
-        elif change.table in (FORWARDS.name, RETIRED.name):
+        elif change.table in (FORWARDS.name, RETIRED.name, vlan_ids.RETIRED.name):
             if after or change.table == FORWARDS.name:
                 self._outdate([int(row["router_id"] or 0)])
         elif change.table == _ROUTERS:
@@ -165,6 +170,12 @@ class GatewayHosts:
         if reported != (host.kept if host else {}):
             self.wake(host_id)
             self._hosts[host_id].kept = reported
+
+    def outdate_all(self) -> None:
+        """Have every gateway built again. Only those that turn out to have changed are sent."""
+        for host in self._hosts.values():
+            host.stale.update(host.generations)
+            host.changed.set()
 
     def _follow_leases(self, network_id: int) -> None:
         """Outdate the gateway that serves a network's leases, if there is one."""
@@ -221,42 +232,60 @@ class GatewayHosts:
             return await self._abandon(host_id, host, is_deleted=outline is None)
         if (target := outline.target) is None:
             return False
-        if comparison.holds_orders(reader, outline.name):
+        # Another host may be about to report that a later gateway has one of these addresses.
+        if comparison.holds_orders(reader, outline.name) or not comparison.is_at_rest(reader):
             await asyncio.sleep(HELD_SECONDS)
             host.changed.set()
             return False
         host.target = target
         async with self._links.to(target, can_wait=True) as connection:
+            try:
+                async with asyncio.timeout(ANSWER_SECONDS):
+                    ask = connection.ask
+                    await gateway_survey.compare(self._changes, outline.name, ask, notes_empty=True)
+            except Unreachable as failure:
+                _log.warning("a host's gateways are not compared", host=host_id, error=str(failure))
+                return False
             # Read before the gateways are built, so that those lack what is confirmed as removed.
             placements, retired = self._changes.read(_rows, host_id)
-            known = {str(it.router_id) for it in placements}
-            if unknown := sorted((host.kept or {}).keys() - known):  # as after a restore
+            differing = self._changes.read(_differing, outline.name)
+            known = {str(it) for it in (*differing, *(it.router_id for it in placements))}
+            if unknown := sorted((host.kept or {}).keys() - known):
                 _log.warning("a host removes unknown gateways", host=host_id, gateways=unknown)
-            error = await self._send(host_id, host, connection, placements)
+            own = [it.router_id for it in placements if not it.is_leaving]
+            error = await self._send(host_id, host, connection, own, differing)
         if error:
             host.kept = None
         kept = host.kept or {}
-        news: list[Placement | Retired] = []
+        news: list[Placement | Removal] = []
         if not error:
             news += [it for it in placements if it.is_leaving and str(it.router_id) not in kept]
             news += [it for it in retired if not host.has_outdated(it.router_id)]
         removals = len(retired) + sum(it.is_leaving for it in placements)
         is_complete = not error and len(news) == removals
         for row in (it for it in placements if not it.is_leaving):
-            reason = error or ("" if host.generations[row.router_id] else _NO_RANGE)
-            failure = Status(generation="", role="failed", reason=reason)
-            now = placing.reported(row, failure if reason else kept.get(str(row.router_id)))
-            is_complete &= reason == _NO_RANGE or (now.is_ready and not host.lacks(row.router_id))
+            status = kept.get(str(row.router_id))
+            if row.router_id in differing and not error:
+                role = status["role"] if status else "failed"
+                status = Status(generation="", role=role, reason=gateway_differences.REASON)
+            elif error or not host.generations[row.router_id]:
+                status = Status(generation="", role="failed", reason=error or _NO_RANGE)
+            now = placing.reported(row, status)
+            if host.generations.get(row.router_id):
+                is_complete &= now.is_ready and not host.lacks(row.router_id)
             if now != row and not self._is_lost(host_id):
                 news.append(now)
         await self._confirm(news)
         return is_complete
 
     async def _send(
-        self, host_id: int, host: _Host, connection: Connection, placements: list[Placement]
+        self, host_id: int, host: _Host, connection: Connection, own: list[int], differing: set[int]
     ) -> str:
-        """Send a host the gateways that it lacks, and keep its answer. Return its error, or ""."""
-        own = [it.router_id for it in placements if not it.is_leaving]
+        """Send a host what it lacks of its ``own`` gateways, and keep its answer.
+
+        It keeps the ``differing`` ones as they are. Returns its error, or "".
+        """
+        own = [it for it in own if it not in differing]
         for oid in host.generations.keys() - own:
             del host.generations[oid]
             self._track(oid, self._changes.read(_sources, oid))
@@ -268,6 +297,7 @@ class GatewayHosts:
                 if gateway and host.lacks(oid):
                     lacking.append(gateway)
         generations = {str(oid): it for oid, it in host.generations.items() if it}
+        generations |= dict.fromkeys(map(str, sorted(differing)), "")
         for part in list(batched(lacking, GATEWAYS_PER_QUERY, strict=False)) or [()]:
             query = KeepGateways(
                 query="gateways",
@@ -342,16 +372,26 @@ class GatewayHosts:
         host.generations = {it.router_id: "" for it in placements if not it.is_leaving}
         return True
 
-    async def _confirm(self, rows: list[Placement | Retired]) -> None:
+    async def _confirm(self, rows: list[Placement | Removal]) -> None:
         """Store a host's roles and removals."""
         for part in batched(rows, ROWS_PER_ENTRY, strict=False):
             await self._changes.decide(placing.confirm, part)
 
 
-def _rows(call: Call, host_id: int) -> tuple[list[Placement], list[Retired]]:
-    """Return a host's placements, and the retired addresses that it has yet to confirm."""
+def _rows(call: Call, host_id: int) -> tuple[list[Placement], list[Removal]]:
+    """Return a host's placements, and the addresses and VLAN IDs that it has yet to give up."""
     reader = call.reader
-    return PLACEMENTS.find(reader, host_id=host_id), RETIRED.find(reader, host_id=host_id)
+    addresses = RETIRED.find(reader, host_id=host_id)
+    vlans = vlan_ids.RETIRED.find(reader, host_id=host_id)
+    return PLACEMENTS.find(reader, host_id=host_id), [*addresses, *vlans]
+
+
+def _differing(call: Call, host: str) -> set[int]:
+    """Return the gateways that differ after a restore, which a host must keep as they are."""
+    found = (
+        gateway_differences.ROWS.values(call.reader) if comparison.was_restored(call.reader) else []
+    )
+    return {it.router_id for it in found if it.is_known or host in it.hosts}
 
 
 def _sources(call: Call, oid: int) -> wanted.Sources | None:

@@ -8,13 +8,15 @@ from oned.agent.protocol import Report
 from oned.controller import gateway_hosts
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts import gateway_placements
 from oned.resources.hosts.gateway_placements import PLACEMENTS, Placement, Role, State
 from oned.resources.hosts.model import Host
-from oned.resources.networks import router_ports
+from oned.resources.networks import router_ports, vlan_ids
 from oned.resources.networks.model import Network
+from oned.resources.vm_sets.vrouters import gateway_differences
 from oned.resources.vm_sets.vrouters.gateway_rows import GATEWAYS, RETIRED
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vrouters.gateways import placing
@@ -88,13 +90,23 @@ class Gateways:
             self._plan_again(self._known & routers)
         self._senders.follow(change)
 
+    def follow_attribute(self, name: str) -> None:
+        """Note a changed system attribute. Some say what differs after a restore."""
+        prefix = gateway_differences.ROWS.name("")
+        if name.startswith(prefix):
+            self._plan_again(self._known & {int(name.removeprefix(prefix))})
+        if name.startswith((prefix, comparison.CLAIMS.name(""))):
+            self._senders.outdate_all()
+
     async def run(self) -> None:
         """Take the next step for each gateway that a change concerns, until cancelled.
 
         All hosts must have been followed.
         """
         hosts = {host_id for rows in self._placements.values() for host_id in rows}
-        for host_id in sorted(hosts | {it.host_id for it in RETIRED.find(self._database.reader)}):
+        hosts.update(it.host_id for it in RETIRED.find(self._database.reader))
+        hosts.update(it.host_id for it in vlan_ids.RETIRED.find(self._database.reader))
+        for host_id in sorted(hosts):
             self._senders.wake(host_id)
         while True:
             self._has_work.clear()
@@ -124,6 +136,8 @@ class Gateways:
         self._wanting.discard(oid)
         if (demand := placing.demand(call, oid)) is None:
             self._avoided.pop(oid, None)
+            return None
+        if (differing := gateway_differences.ROWS.get(call.reader, oid)) and differing.is_known:
             return None
         before = PLACEMENTS.find(call.reader, router_id=oid)
         if failed := {it.host_id for it in before if it.duty == Role.FAILED}:

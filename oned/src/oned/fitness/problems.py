@@ -369,7 +369,7 @@ RESTORE_DIFFERS = Problem(
     "restore_differs",
     Severity.DEGRADED,
     Subject.ZONE,
-    "VMs or their backups have changed since the point to which the zone was restored",
+    "VMs, their backups or gateways have changed since the point to which the zone was restored",
     "Run 'onezone reclaim'. It shows the differences, and asks before it takes them in.",
 )
 

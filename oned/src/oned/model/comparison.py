@@ -104,7 +104,10 @@ SOURCES = JsonRows(f"{PREFIX}SOURCE_", Source)
 _STANDINGS = JsonRows(f"{PREFIX}VMS_", str)
 
 CLAIMS = JsonRows(f"{PREFIX}ADDRESS_", list[int])
-"""The differing VMs that use an address, by ``address_key``."""
+"""The differing VMs that use an address, by ``address_key``. A gateway has a negative number."""
+
+VLAN_CLAIMS = JsonRows(f"{PREFIX}VLAN_", list[int])
+"""The differing gateways that use a VLAN or VXLAN ID."""
 
 IMAGE_HOLD = f"{PREFIX}IMAGE_"
 """With an image's ID, names the row that exists while differing VMs use the image."""

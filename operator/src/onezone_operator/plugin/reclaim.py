@@ -8,7 +8,8 @@ has answered or is *given up*. ``mode`` is "", "force" (even if the VM's host di
 import asyncio
 import time
 import xml.etree.ElementTree as ET
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
+from itertools import groupby
 from typing import Any
 
 import click
@@ -25,11 +26,16 @@ from onezone_operator.zone.objects import parse_document
 
 POLL_SECONDS = 1.0
 _ID_MAX = 2**31 - 1
+_METHODS = {"VM": "one.zone.reclaim", "gateway": "one.zone.reclaimgateway"}
+
+type _Subject = tuple[str, int]
+"""A key of ``_METHODS``, and an ID. VMs sort first, since forwards need them."""
 
 
 @click.command(cls=ExampleCommand)
 @click.argument("zone", shell_complete=completion.zones)
 @click.option("--vm", metavar="ID", type=click.IntRange(0, _ID_MAX), help="Only this VM.")
+@click.option("--gateway", metavar="ID", type=click.IntRange(0, _ID_MAX), help="Only this gateway.")
 @confirm_option("Confirm without being asked.")
 @click.option(
     "--give-up",
@@ -37,10 +43,8 @@ _ID_MAX = 2**31 - 1
     multiple=True,
     help="Only stop waiting for a host or datastore. Make sure that it runs no guest.",
 )
-@click.option(
-    "--force", is_flag=True, help="With --vm: take its record, although its host differs."
-)
-@click.option("--dismiss", is_flag=True, help="With --vm: keep the database as it is, and unlock.")
+@click.option("--force", is_flag=True, help="Take a VM's record, or end a gateway's dead forwards.")
+@click.option("--dismiss", is_flag=True, help="Keep the database as it is, and unlock.")
 @click.option(
     "--timeout",
     "seconds",
@@ -54,6 +58,7 @@ def reclaim(
     zone: str,
     *,
     vm: int | None,
+    gateway: int | None,
     confirm: bool,
     give_up: tuple[str, ...],
     force: bool,
@@ -61,16 +66,19 @@ def reclaim(
     seconds: float,
     **options: Any,
 ) -> None:
-    """After a restore, update the database to match the VMs and backups that really exist.
+    """After a restore, update the database to match the VMs, backups and gateways that exist.
 
     It shows a preview, and asks on a terminal. No guest is stopped. It is safe to repeat. After a
     confirmation, it fails if something still differs, or if the zone still waits for a host. You
     must be allowed to read oneadmin's Secret, and to use the pods' proxy.
     """
-    if (force or dismiss) and (vm is None or (force and dismiss)):
-        raise click.UsageError("--force and --dismiss need --vm, and exclude each other")
-    if give_up and vm is not None:
-        raise click.UsageError("--give-up and --vm exclude each other")
+    chosen = [(noun, it) for noun, it in (("VM", vm), ("gateway", gateway)) if it is not None]
+    if (force or dismiss) and (not chosen or (force and dismiss)):
+        raise click.UsageError(
+            "--force and --dismiss need --vm or --gateway, and exclude each other"
+        )
+    if len(chosen) + bool(give_up) > 1:
+        raise click.UsageError("--give-up, --vm and --gateway exclude each other")
     mode = "force" if force else "dismiss" if dismiss else ""
     login = login_from(options)
 
@@ -82,7 +90,7 @@ def reclaim(
                 if give_up:
                     await _give_up(leader, give_up, confirm=confirm)
                     return 0
-                return 0 if await _review(leader, vm, mode, confirm=confirm) else 1
+                return 0 if await _review(leader, chosen, mode, confirm=confirm) else 1
             except ZoneRefused as error:
                 click.echo(f"error: {error}", err=True)
                 return 1
@@ -125,9 +133,9 @@ class _Leader:
             self._facts = None
             await asyncio.sleep(POLL_SECONDS)
 
-    async def reclaim(self, vm_id: int, mode: str, *, check_only: bool) -> ET.Element:
-        """Reclaim one VM, or with ``check_only`` preview that, and return the XML answer."""
-        return parse_document(await self.call("one.zone.reclaim", vm_id, check_only, mode))
+    async def reclaim(self, each: _Subject, mode: str, *, check_only: bool) -> ET.Element:
+        """Reclaim a VM or gateway, or with ``check_only`` preview that. Return the XML answer."""
+        return parse_document(await self.call(_METHODS[each[0]], each[1], check_only, mode))
 
     async def wait_for_comparison(self) -> ET.Element:
         """Return the differences once every host has answered or failed, or the time is up."""
@@ -153,6 +161,26 @@ async def _give_up(leader: _Leader, names: tuple[str, ...], *, confirm: bool) ->
             click.echo(f"The zone no longer waits for {name}. Preview the differences again.")
 
 
+def _listed(listing: ET.Element) -> list[_Subject]:
+    """Return all that differs."""
+    paths = ("VM", "VM/ID"), ("VM", "BACKUPS/VM_ID"), ("gateway", "GATEWAY/ID")
+    return sorted({(noun, int(it.text or 0)) for noun, at in paths for it in listing.iterfind(at)})
+
+
+def _named(subjects: Iterable[_Subject]) -> str:
+    """Return a phrase such as "VM 1, 2 and gateway 3"."""
+    groups = groupby(subjects, key=lambda it: it[0])
+    return " and ".join(f"{noun} {', '.join(str(oid) for _, oid in own)}" for noun, own in groups)
+
+
+def _counted(subjects: list[_Subject], blocked: Container[_Subject]) -> str:
+    """Return a phrase such as "1 of 2 VMs and 1 of 1 gateways" for those that are not blocked."""
+    groups = ((noun, [*own]) for noun, own in groupby(subjects, key=lambda it: it[0]))
+    return " and ".join(
+        f"{sum(it not in blocked for it in own)} of {len(own)} {noun}s" for noun, own in groups
+    )
+
+
 def _is_confirmed(*, confirm: bool) -> bool:
     """Return True with --confirm, or if the user agrees on a terminal. Else print a hint."""
     if confirm or agrees():
@@ -161,23 +189,21 @@ def _is_confirmed(*, confirm: bool) -> bool:
     return False
 
 
-async def _review(leader: _Leader, vm: int | None, mode: str, *, confirm: bool) -> bool:
-    """Print the differences of one VM or of all, and reclaim the VMs if that is confirmed.
+async def _review(leader: _Leader, chosen: list[_Subject], mode: str, *, confirm: bool) -> bool:
+    """Print the differences of the ``chosen`` or of all, and reclaim them if that is confirmed.
 
-    Return False if, despite a confirmation, a VM still differs or, when ``vm`` is None, the
+    Return False if, despite a confirmation, something still differs or, with none chosen, the
     comparison is incomplete.
     """
     listing = await leader.wait_for_comparison()
-    listed = (*listing.iterfind("VM/ID"), *listing.iterfind("BACKUPS/VM_ID"))
-    ids = sorted({int(element.text or 0) for element in listed}) if vm is None else [vm]
+    ids = chosen or _listed(listing)
     results = {
-        vm_id: _show(leader.zone, await leader.reclaim(vm_id, mode, check_only=True))
-        for vm_id in ids
+        each: _show(leader.zone, await leader.reclaim(each, mode, check_only=True)) for each in ids
     }
-    ids = [vm_id for vm_id in ids if results[vm_id] != "none"]
+    ids = [each for each in ids if results[each] != "none"]
     is_compared = _show_sources(leader.zone, listing)
     if not ids:
-        subject = "Nothing differs" if vm is None else f"VM {vm} does not differ"
+        subject = f"{_named(chosen)} does not differ" if chosen else "Nothing differs"
         click.echo(
             f"{subject}." if is_compared else "No difference is known until more is compared."
         )
@@ -185,30 +211,32 @@ async def _review(leader: _Leader, vm: int | None, mode: str, *, confirm: bool) 
         if not (confirm := _is_confirmed(confirm=confirm)):
             return True
         blocked = await _carry_out(leader, ids, mode)
-        for vm_id, answer in blocked.items():
-            if results[vm_id] == "ready":
+        for each, answer in blocked.items():
+            if results[each] == "ready":
                 _show(leader.zone, answer)
         verb = "Dismissed" if mode == "dismiss" else "Reclaimed"
-        click.echo(f"{verb} {len(ids) - len(blocked)} of {len(ids)} VMs.")
+        click.echo(f"{verb} {_counted(ids, blocked)}.")
         ids = list(blocked)
     problem = ""
     if confirm and ids:
-        problem = f"not reclaimed: VM {', '.join(map(str, ids))}. See 'To do' above"
-    elif confirm and vm is None and not is_compared:
+        problem = f"not reclaimed: {_named(ids)}. See 'To do' above"
+    elif confirm and not chosen and not is_compared:
         problem = "the comparison is incomplete. Repeat this command once it has ended"
     if problem:
         click.echo(f"error: {problem}", err=True)
     return not problem
 
 
-async def _carry_out(leader: _Leader, ids: Iterable[int], mode: str) -> dict[int, ET.Element]:
+async def _carry_out(
+    leader: _Leader, ids: Iterable[_Subject], mode: str
+) -> dict[_Subject, ET.Element]:
     """Reclaim VMs until no call makes progress, and return the answers for those that remain."""
     while True:
-        answers = {vm_id: await leader.reclaim(vm_id, mode, check_only=False) for vm_id in ids}
-        results = {vm_id: answer.findtext("RESULT") for vm_id, answer in answers.items()}
+        answers = {each: await leader.reclaim(each, mode, check_only=False) for each in ids}
+        results = {each: answer.findtext("RESULT") for each, answer in answers.items()}
         if all(result == "blocked" for result in results.values()):
             return answers
-        ids = [vm_id for vm_id, result in results.items() if result in ("blocked", "partly")]
+        ids = [each for each, result in results.items() if result in ("blocked", "partly")]
 
 
 def _show(zone: str, answer: ET.Element) -> str:
@@ -217,7 +245,9 @@ def _show(zone: str, answer: ET.Element) -> str:
     Return the answer's RESULT, such as "ready", "blocked" or "none".
     """
     if reasons := "; ".join(reason.text or "" for reason in answer.iterfind("REASON")):
-        _say(zone, f"VM {answer.findtext('VM_ID')} ({answer.findtext('NAME')}): {reasons}")
+        vm = f"VM {answer.findtext('VM_ID')} ({answer.findtext('NAME')})"
+        gateway = answer.findtext("GATEWAY_ID")
+        _say(zone, f"{f'Gateway {gateway}' if gateway else vm}: {reasons}")
     for tag, label in (("EFFECT", ""), ("OBSTACLE", "To do: ")):
         for line in answer.iterfind(tag):
             _say(zone, f"  {label}{line.text}")

@@ -34,6 +34,9 @@ class _Gateways:
             )
         return statuses
 
+    def stored(self, gateway_id: str) -> Gateway | None:
+        return deepcopy(self.system.host.gateways[gateway_id][1])
+
     async def start(self, *, replaces: bool) -> None:
         del replaces
 

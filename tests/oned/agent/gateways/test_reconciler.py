@@ -2,12 +2,14 @@
 
 import asyncio
 
+import msgspec
 import pytest
 
 from lab.hostlab.gateway_site import forward, gateway
 from oned.agent.agent import Agent
 from oned.agent.errors import Stale
 from oned.agent.facets.bridges import Interface
+from oned.agent.protocol.gateways import Surveyed
 from oned.controller.drivers.dummy import DummyConnection
 from proof.sim.cloud.hypervisor import DATASTORES, Hypervisor
 from proof.sim.cloud.system import SimSystem
@@ -84,6 +86,18 @@ async def test_a_change_rebuilds_only_a_gateway_whose_ports_change(bench):
     assert "onegw2o" not in bench.links()
 
 
+async def test_a_survey_lists_gateways_in_pages_and_one_that_is_not_sent_stays(bench):
+    await bench.keep(*map(wanted, range(1, 11)))
+    await bench.connect(term=2)
+    await bench.keep(*(wanted(it, "") for it in range(1, 11)), sent=[])
+    pages = []
+    for after in (-1, 8, 10):
+        result = await bench.agent.ask({"query": "survey-gateways", "after": after})
+        pages.append(msgspec.convert(result["details"], Surveyed)["gateways"])
+    assert [[it["id"] for it in page] for page in pages] == [[*range(1, 9)], [9, 10], []]
+    assert pages[1][0] == wanted(9, leases=[])
+
+
 async def test_the_mtu_is_what_the_bridge_can_carry(bench):
     bench.host.interfaces()["br0"] = Interface("bridge", "", 1400, is_up=True)
     await bench.keep(wanted(1))
@@ -122,6 +136,9 @@ async def test_a_reboot_ends_all_and_a_report_shows_what_runs(bench):
         ({"forwards": [forward(2, "tcp", (80, 80), 2, 80)]}, "is not the gateway's"),
         ({"forwards": [forward(1, "tcp", (1, 9), 2, 65530)]}, "are not port ranges"),
         ({"forwards": [forward(1, "tcp }", (1, 1), 2, 1)]}, "is not a protocol"),
+        ({"forwards": [forward(1, "tcp", (1.0, 1.0), 2, 1)]}, "are not port ranges"),
+        ({"rank": True}, "neither 0 nor 1"),
+        ({"outside": {**gateway(1)["outside"], "limits": {"inbound": {"peak": 1}}}}, "not a band"),
         ({"forwards": [{**forward(1, "all", (0, 0), 2, 0), "target": "10.1.0.2"}]}, "cannot be"),
     ],
 )

@@ -13,6 +13,9 @@ class Gateways(Protocol):
     def statuses(self) -> dict[str, Status]:
         """Return the state of each gateway that the keeper has, by ID. This is cheap."""
 
+    def stored(self, gateway_id: str) -> Gateway | None:
+        """Return what the keeper was last given of a gateway, or None if it is to remove that."""
+
     async def start(self, *, replaces: bool) -> None:
         """Start the keeper unless it runs, or with ``replaces`` unless this version of it runs."""
 

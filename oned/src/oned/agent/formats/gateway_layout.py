@@ -19,6 +19,7 @@ _ID_MAX = 10**9 - 1
 """An interface's name has at most 15 characters."""
 _PORTS = range(1, 65536)
 _MTUS = range(68, 65536)
+_RATES = range(1, 2**32)
 _IPV6_MTU_MIN = 1280
 
 
@@ -78,14 +79,14 @@ def check(gateway: Gateway) -> None:
     ``formats.dnsmasq`` checks the leases and names itself.
     """
     try:
-        _require(gateway["id"] in range(_ID_MAX + 1), f"the ID is above {_ID_MAX}")
-        _require(gateway["rank"] in (0, 1), "the rank is neither 0 nor 1")
+        _require(_is_in(gateway["id"], range(_ID_MAX + 1)), f"the ID is not from 0 to {_ID_MAX}")
+        _require(_is_in(gateway["rank"], range(2)), "the rank is neither 0 nor 1")
         _require(gateway["peer"] != gateway["host"], "the host is its own peer")
         for side in sides(gateway).values():
             _check_side(side)
         for forward in gateway["forwards"]:
             _check_forward(gateway, forward)
-    except (ValueError, TypeError, KeyError) as error:
+    except (ValueError, TypeError, KeyError, AttributeError) as error:
         raise Failed(f"The gateway's settings are invalid: {error}") from error
 
 
@@ -93,20 +94,23 @@ def networks(texts: list[str]) -> list[str]:
     """Return addresses and networks as sorted CIDR networks. Raise ``Failed`` for anything else."""
     try:
         return sorted({str(ip_network(_plain(text), strict=False)) for text in texts})
-    except ValueError as error:
+    except (ValueError, TypeError) as error:
         raise Failed(f"A protected address is invalid: {error}") from error
 
 
 def _check_side(side: Side) -> None:
-    """Raise ``ValueError`` unless a side's MAC address, MTU and IP addresses are usable."""
+    """Raise ``ValueError`` unless a side's MAC address, MTU, addresses and limits are usable."""
     is_unicast = re.fullmatch(r"[\da-f][02468ace](:[\da-f]{2}){5}", side["mac"].lower(), re.ASCII)
     _require(is_unicast, f"{side['mac']!r} is not a unicast MAC address")
-    _require(side["mtu"] in _MTUS, f"{side['mtu']!r} is not an MTU")
+    _require(_is_in(side["mtu"], _MTUS), f"{side['mtu']!r} is not an MTU")
     for text in side["addresses"]:
         if ":" in str(ip_interface(_plain(text))):
             _require(side["mtu"] >= _IPV6_MTU_MIN, f"IPv6 needs an MTU of {_IPV6_MTU_MIN}")
     for text in side["next_hops"]:
         ip_address(_plain(text))
+    for rates in side.get("limits", {}).values():
+        is_valid = "average" in rates and all(_is_in(it, _RATES) for it in rates.values())
+        _require(is_valid, f"{rates!r} is not a bandwidth limit")
 
 
 def _check_forward(gateway: Gateway, forward: Forward) -> None:
@@ -120,8 +124,13 @@ def _check_forward(gateway: Gateway, forward: Forward) -> None:
     if (protocol := forward["protocol"]) != "all":
         _require(protocol in ("tcp", "udp"), f"{protocol!r} is not a protocol")
         first, last, start = forward["first"], forward["last"], forward["target_port"]
-        is_valid = all(port in _PORTS for port in (first, last, start, start + last - first))
+        is_valid = all(_is_in(it, _PORTS) for it in (first, last, start, start + last - first))
         _require(is_valid and first <= last, f"{first}-{last} to {start} are not port ranges")
+
+
+def _is_in(value: object, allowed: range) -> bool:
+    """Return True if a value is an integer of a range. ``in`` also admits 1.0 and True."""
+    return type(value) is int and value in allowed
 
 
 def _plain(text: str) -> str:

@@ -24,6 +24,11 @@ _LINK_LOCAL = {4: "169.254.0.0/16", 6: "fe80::/10"}
 _VRRP_PRIORITY = "@nh,176,8"
 _SIDES = f'{{ "{INSIDE}", "{OUTSIDE}" }}'
 _CONTROL = f'"{layout.control_link("*")}"'
+_DIRECTIONS = {"inbound": ("prerouting", "iifname"), "outbound": ("postrouting", "oifname")}
+_RATE_MAX_KB = 2**23
+"""The kernel's arithmetic overflows at twice this. No gateway is as fast."""
+_BURST_KB = 128, 2**21
+"""The least, which an offloaded segment must fit into, and the most."""
 
 _FILTERS = f"""
 chain input {{
@@ -85,6 +90,7 @@ def render(gateway: Gateway, protected: Sequence[str], former_peer: int | None =
     inet = [
         *_protected(protected),
         _FILTERS,
+        *_limits(gateway),
         _block("chain forward", _forwarding(gateway)),
         _block("chain destination", destination),
         _block("chain source", source),
@@ -108,6 +114,21 @@ def _protected(networks: Sequence[str]) -> Iterator[str]:
         listed = [_LINK_LOCAL[version], *(it for it in networks if _version(it) == version)]
         declaration = f"type ipv{version}_addr; flags interval; auto-merge"
         yield _block(f"set protected{version}", [declaration, f"elements = {_set(listed)}"])
+
+
+def _limits(gateway: Gateway) -> Iterator[str]:
+    """Yield a chain for each limited direction of the outside, which drops the excess.
+
+    The kernel allows a second's worth of bytes at once, and the burst on top.
+    """
+    limits = gateway["outside"].get("limits", {}) if gateway["outside"] else {}
+    for direction, (hook, interface) in _DIRECTIONS.items():
+        if rates := limits.get(direction):
+            rate = min(rates["average"], _RATE_MAX_KB)
+            burst = min(max(rates.get("burst", 0), _BURST_KB[0]), _BURST_KB[1])
+            limit = f"limit rate over {rate:d} kbytes/second burst {burst:d} kbytes"
+            lines = f"type filter hook {hook} priority 0", f'{interface} "{OUTSIDE}" {limit} drop'
+            yield _block(f"chain limit_{direction}", lines)
 
 
 def _forwarding(gateway: Gateway) -> Iterator[str]:

@@ -10,6 +10,7 @@ import asyncio
 import json
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import islice
 from typing import TypedDict
 
 from oned.agent import files, network
@@ -30,6 +31,7 @@ _REVIVAL = Backoff(first=1, most=30)
 """The pauses between checks that the keeper runs. They grow while it cannot be started."""
 _REASON_MAX = 500
 """The reasons of all gateways have to fit into one report."""
+_SURVEYED_MAX = 8
 
 
 class _Wiring(TypedDict):
@@ -78,6 +80,15 @@ class Reconciler:
             known = statuses.get(key, Status(generation="", role="failed", reason=""))
             statuses[key] = {**known, "reason": error[:_REASON_MAX]}
         return statuses
+
+    def survey(self, after: int) -> Result:
+        """Answer ``SurveyGateways``."""
+        keeper = self._system.facet(GATEWAYS)
+        stored = (
+            keeper.stored(str(it)) for it in sorted(map(int, keeper.statuses())) if it > after
+        )
+        page = [{**it, "leases": []} for it in islice(filter(None, stored), _SURVEYED_MAX)]
+        return {"outcome": "done", "details": {"gateways": page}}
 
     def poll(self) -> None:
         """Restart a dead keeper in the background. The first call replaces another version."""

@@ -32,6 +32,10 @@ class _Gateways:
         state: mailbox.State | None = self._state.read()
         return state["gateways"] if state else {}
 
+    def stored(self, gateway_id: str) -> Gateway | None:
+        gateway: Gateway | None = mailbox.read(mailbox.WANTED / gateway_id)
+        return gateway
+
     async def start(self, *, replaces: bool) -> None:
         """Start the keeper unless it runs, or with ``replaces`` unless this version of it runs."""
         version = mailbox.running_version()

@@ -18,7 +18,7 @@ from typing import Any, Literal, TypedDict, Union
 from oned.agent.protocol.checks import Check
 from oned.agent.protocol.firmware import TpmKeys
 from oned.agent.protocol.footprints import Footprints
-from oned.agent.protocol.gateways import KeepGateways, Status
+from oned.agent.protocol.gateways import KeepGateways, Status, SurveyGateways
 from oned.agent.protocol.group_locks import Inquiry
 from oned.agent.protocol.inventory import Inventory
 from oned.agent.protocol.journals import ForgetJournals
@@ -415,6 +415,7 @@ Query = Union[
     ForgetJournals,
     Enforce,
     KeepGateways,
+    SurveyGateways,
     Inquiry,
     Footprints,
     Check,

@@ -24,6 +24,7 @@ OUTSIDE = "outside"
 class _ConnectionOptions(TypedDict, total=False):
     link: Link
     tags: Tags
+    limits: dict[str, dict[str, int]]
 
 
 class Side(_ConnectionOptions):
@@ -36,6 +37,7 @@ class Side(_ConnectionOptions):
             IPv4 address of the outside is the source of the guests' connections. An address that
             is forwarded must be listed too.
         next_hops: the outside's routers, at most one for each family. Empty on the inside.
+        limits: the outside's bandwidth limits, in the form of a ``Nic``'s.
     """
 
     backend: str
@@ -118,6 +120,19 @@ class KeepGateways(TypedDict):
     wanted: dict[str, str]
     gateways: list[Gateway]
     protected: list[str]
+
+
+class SurveyGateways(TypedDict):
+    """List a host's next few gateways with an ID above ``after``. The details are ``Surveyed``."""
+
+    query: Literal["survey-gateways"]
+    after: int
+
+
+class Surveyed(TypedDict):
+    """Gateways as a host was last sent them, but without leases, by rising ID. None are the end."""
+
+    gateways: list[Gateway]
 
 
 class Status(TypedDict):

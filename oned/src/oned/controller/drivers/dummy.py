@@ -105,6 +105,8 @@ class DummyConnection:
         if query["query"] == "survey-vms":
             page = Page(directories=[], domains=[], unlisted=[], errors={}, next="")
             return Result(outcome="done", details={**page})
+        if query["query"] == "survey-gateways":  # No restore can harm a pretended gateway.
+            return Result(outcome="done", details={"gateways": []})
         if query["query"] == "gateways":
             return self._keep_gateways(query)
         if query["query"] == "command":

@@ -2,19 +2,24 @@
 
 A *VLAN claim* records that a network uses an ID. VLANs and VXLANs share one set of numbers, because
 their devices have the same names on a host.
+
+A *retired ID* is one to which a host may still connect a gateway that has left the network. That
+gateway would serve the next network with the ID, so no other user gets it meanwhile.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple
 
+from oned.model import comparison
 from oned.model.accounts import vlans
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error, unauthorized
 from oned.model.common import checks
+from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
-from oned.resources.networks import drivers, updates
+from oned.resources.networks import drivers, router_ports, updates
 from oned.resources.networks.drivers import DRIVERS
 from oned.resources.networks.model import Network
 from oned.template import Template
@@ -29,6 +34,29 @@ class Claim(NamedTuple):
 
 CLAIMS = Table("vlan_claims", Claim, key=2, indexes=(("vlan_id",),), shared=False)
 CLAIMS_MAX = 1024
+
+
+class Retired(NamedTuple):
+    """A retired ID that a host has yet to confirm. ``uid`` owned its network.
+
+    ``serial`` tells two retirements apart.
+    """
+
+    vlan_id: int
+    router_id: int
+    host_id: int
+    uid: int
+    serial: int
+
+
+RETIRED = Table(
+    "gateway_retired_vlans",
+    Retired,
+    key=3,
+    indexes=(("host_id",),),
+    level=Level.SAFE_DEFAULTS,
+    shared=False,
+)
 
 _SCOPES = {**{name: name for name in (*drivers.IDS, "VLAN_TAGGED_ID")}, "CVLANS": "CVLAN"}
 
@@ -114,9 +142,17 @@ def _free(call: Call, network: Network, name: str, most: int) -> int:
     excluded = {*own, *chain.from_iterable(call.config.vlan_ids.reserved if is_vlan else ())}
     rules = [] if call.caller.is_admin else _allowed(call, network, name)
     hint = start + network.oid % (most + 1 - start)
-    if not rules and hint not in excluded and not CLAIMS.find(call.reader, vlan_id=hint, limit=1):
+    is_taken = (
+        hint in excluded
+        or CLAIMS.find(call.reader, vlan_id=hint, limit=1)
+        or RETIRED.find(call.reader, vlan_id=hint, limit=1)
+        or comparison.VLAN_CLAIMS.get(call.reader, hint)
+    )
+    if not rules and not is_taken:
         return hint
     excluded.update(each.vlan_id for each in CLAIMS.find(call.reader))
+    excluded.update(each.vlan_id for each in RETIRED.find(call.reader))
+    excluded.update(map(int, comparison.VLAN_CLAIMS.keys(call.reader)))
     for span in rules or [range(start, most + 1)]:
         for number in range(max(span.start, 1), min(span.stop, most + 1)):
             if number not in excluded:
@@ -226,19 +262,43 @@ def _require_own(call: Call, network: Network, name: str, number: int) -> None:
 def claim(draft: Draft, network: Network, links: Iterable[Mapping[str, str]]) -> None:
     """Store the network's claims for the VLAN IDs in ``links``, its own and its ranges' settings.
 
-    Its other claims are deleted, unless it has VMs, which may still use those IDs. Refuses more
-    than ``CLAIMS_MAX`` claims.
+    Its other claims are deleted, unless it has VMs or routers, which may still use those IDs.
+    Refuses more than ``CLAIMS_MAX`` claims, and an ID that another user's gateway may still serve.
     """
+    call = draft.call
     wanted = {int(link[name]) for link in links for name in drivers.IDS if name in link}
     held = {each.vlan_id for each in draft.find(CLAIMS, network_id=network.oid)}
-    if held - wanted and updates.vms_of(draft.call, network):
+    if held - wanted and (updates.vms_of(call, network) or router_ports.routers(call, network.oid)):
         wanted |= held
     if len(wanted) > CLAIMS_MAX:
         raise internal_error(f"A virtual network in use can have had {CLAIMS_MAX} VLAN IDs at most")
     for number in sorted(held - wanted):
         draft.delete(CLAIMS, network.oid, number)
     for number in sorted(wanted - held):
+        _require_unserved(call, network, number)
         draft.put(CLAIMS, Claim(network.oid, number))
+
+
+def _require_unserved(call: Call, network: Network, number: int) -> None:
+    """Refuse an ID that no network has, if a host may still connect a stranger's gateway to it.
+
+    An administrator may give a network the ID of a gateway that a restore has lost, to reclaim it.
+    """
+    hosts = [
+        it.host_id for it in RETIRED.find(call.reader, vlan_id=number) if it.uid != network.uid
+    ]
+    is_lost = not call.caller.is_admin and comparison.VLAN_CLAIMS.get(call.reader, number)
+    if (hosts or is_lost) and not CLAIMS.find(call.reader, vlan_id=number, limit=1):
+        remedy = (
+            f"until host {hosts[0]} answers, or is declared off with: onehost fenced {hosts[0]}"
+            if hosts
+            else "for an administrator to run: onezone reclaim"
+        )
+        raise internal_error(
+            f"The gateway of a former network may still use the ID {number}. Choose another, or"
+            f" wait {remedy}",
+            attribute="VLAN_ID",
+        )
 
 
 def release(draft: Draft, network: Network) -> None:

@@ -13,7 +13,7 @@ from oned.fitness.probe import Probe
 from oned.model import activation, comparison
 from oned.model.tables.entry import Reader
 from oned.resources.backups import chains
-from oned.resources.zone.restores import differences
+from oned.resources.zone.restores import differences, gateways
 
 PAUSE_SECONDS = 2.0
 
@@ -81,11 +81,14 @@ def find(reader: Reader) -> Iterator[Finding]:
     names += [f"backup datastore {survey.datastore}" for survey in surveys if survey.error]
     if names:
         yield problems.RESTORE_WAITS.found(f"The restored zone waits for {_listed(names)}")
-    if vms := sorted({*differences.ids(reader), *chains.differing_vms(reader)}):
-        text = (
-            f"These VMs or their backups differ from the restored zone: {_listed([*map(str, vms)])}"
-        )
-        yield problems.RESTORE_DIFFERS.found(text)
+    vms = sorted({*differences.ids(reader), *chains.differing_vms(reader)})
+    texts = [
+        f"These {noun} differ from the restored zone: {_listed([*map(str, oids)])}"
+        for noun, oids in (("VMs or their backups", vms), ("gateways", gateways.ids(reader)))
+        if oids
+    ]
+    if texts:
+        yield problems.RESTORE_DIFFERS.found(". ".join(texts))
 
 
 def _describe(source: comparison.Source) -> str:

@@ -5,7 +5,8 @@ host that had the gateway has confirmed its removal, is known to be off, or is d
 two tenants could answer for one address.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from itertools import product
 from typing import NamedTuple
 
 from oned.model.access.acl import ObjectType
@@ -15,7 +16,7 @@ from oned.model.pools import objects
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hosts.gateway_placements import PLACEMENTS
-from oned.resources.networks import holders, leases, ranges
+from oned.resources.networks import holders, leases, ranges, vlan_ids
 from oned.resources.networks.model import Network
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 
@@ -118,6 +119,15 @@ def retire(draft: Draft, router_id: int, network_id: int, range_id: int, address
     serial = draft.new_id(FORWARDS.name)
     for host_id in hosts:
         draft.put(RETIRED, row._replace(host_id=host_id, serial=serial))
+
+
+def retire_vlans(draft: Draft, router_id: int, numbers: Collection[int], uid: int) -> None:
+    """Keep VLAN IDs that a gateway leaves for the user ``uid``, until its hosts confirm that."""
+    hosts = [it.host_id for it in draft.find(PLACEMENTS, router_id=router_id)]
+    if hosts and numbers:
+        serial = draft.new_id(FORWARDS.name)
+        for number, host_id in product(numbers, hosts):
+            draft.put(vlan_ids.RETIRED, vlan_ids.Retired(number, router_id, host_id, uid, serial))
 
 
 def revive(draft: Draft, router_id: int, network_id: int, address: str) -> None:

@@ -2,7 +2,9 @@
 
 import re
 from collections.abc import Mapping
+from typing import NamedTuple
 
+from oned.agent.protocol.gateways import Forward as OnHost
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
@@ -16,7 +18,7 @@ from oned.resources.networks import filtering, holders, leases, tenancy
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import rules
 from oned.resources.secgroups.model import SecurityGroup
-from oned.resources.vm_sets.vrouters import gateway_rows
+from oned.resources.vm_sets.vrouters import gateway_differences, gateway_rows
 from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, WHOLE, Forward
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.model import Vm
@@ -34,6 +36,15 @@ TO_OPEN = "To open it:"
 """In the warning about a closed port, the words before the command that opens it."""
 
 _PORT_MAX = 65535
+
+
+class _Asked(NamedTuple):
+    """The public side of a new forward, and its first port on the VM. ``address`` may be empty."""
+
+    protocol: str
+    address: str
+    ports: range
+    target_port: int
 
 
 class _Ports(types.Type[range]):
@@ -78,45 +89,70 @@ def add(call: Call, oid: int, given: TemplateArgument) -> int:
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
     if not lifecycle.is_gateway(call, oid):
         raise action_error("Only a gateway has forwards. This router's VMs do their own")
-    inside, outside = lifecycle.sides(router)
-    if outside is None:
-        raise action_error(f"The gateway has no public network. Use: onevrouter nic-attach {oid}")
     checks.review(call, _SCHEMA, text := given.accept())
     with referenced(), checks.about("VM_ID"):
         vm = call.load_authorized(Vm, checks.required(text, "VM_ID", _ID), Right.MANAGE)
-    nic = _target(vm, inside, checks.optional(text, "NIC_ID", _ID, None))
+    nic = _target(vm, router.nics[0], checks.optional(text, "NIC_ID", _ID, None))
     protocol = checks.optional(text, "PROTOCOL", _PROTOCOL, "TCP")
     address = str(checks.optional(text, "PUBLIC_IP", types.IP4, ""))
     ports, target_port = _ports(text, protocol)
     with Draft(call) as draft:
-        forward = Forward(
-            id=draft.new_id(FORWARDS.name),
-            router_id=oid,
-            protocol=protocol,
-            address=outside["VROUTER_IP"],
-            network_id=int(outside["NETWORK_ID"]),
-            range_id=int(outside["VROUTER_AR_ID"]),
-            first_port=ports[0],
-            last_port=ports[-1],
-            vm=vm.oid,
-            nic_id=int(nic["NIC_ID"]),
-            target=nic["IP"],
-            target_port=target_port,
-        )
-        _check_conflicts(forward, draft.find(FORWARDS, router_id=oid), address)
-        if protocol == WHOLE:
-            forward = _leased(draft, router, forward, address)
-        draft.put(FORWARDS, forward, is_new=True)
+        forward = _insert(draft, router, vm, nic, _Asked(protocol, address, ports, target_port))
     _warn_if_closed(call, vm, nic, forward)
     return forward.id
+
+
+def reinstate(draft: Draft, router: VirtualRouter, vm: Vm, lost: OnHost) -> None:
+    """Store a forward that a restore has lost. ``vm`` leases its target. Refuse an invalid one."""
+    protocol = lost["protocol"].upper()
+    given = {"PUBLIC_PORT": f"{lost['first']}:{lost['last']}", "PORT": str(lost["target_port"])}
+    ports, target_port = _ports({} if protocol == WHOLE else given, protocol)
+    inside = router.nics[0]
+    own = [it for it in nics.with_aliases(vm) if _is_target(it, inside)]
+    nic = next((it for it in own if it["IP"] == lost["target"]), None)
+    if nic is None:
+        raise action_error(f"VM {vm.oid} has no NIC with the address {lost['target']}")
+    _insert(draft, router, vm, nic, _Asked(protocol, lost["address"], ports, target_port))
+
+
+def _insert(draft: Draft, router: VirtualRouter, vm: Vm, nic: Items, asked: _Asked) -> Forward:
+    """Store and return a new forward to a VM's NIC, and lease its address if it is a whole one."""
+    gateway_differences.require_settled(draft, router.oid)
+    if (outside := lifecycle.sides(router)[1]) is None:
+        raise action_error(
+            f"The gateway has no public network. Use: onevrouter nic-attach {router.oid}"
+        )
+    forward = Forward(
+        id=draft.new_id(FORWARDS.name),
+        router_id=router.oid,
+        protocol=asked.protocol,
+        address=outside["VROUTER_IP"],
+        network_id=int(outside["NETWORK_ID"]),
+        range_id=int(outside["VROUTER_AR_ID"]),
+        first_port=asked.ports[0],
+        last_port=asked.ports[-1],
+        vm=vm.oid,
+        nic_id=int(nic["NIC_ID"]),
+        target=nic["IP"],
+        target_port=asked.target_port,
+    )
+    _check_conflicts(forward, draft.find(FORWARDS, router_id=router.oid), asked.address)
+    if asked.protocol == WHOLE:
+        forward = _leased(draft, router, forward, asked.address)
+    draft.put(FORWARDS, forward, is_new=True)
+    return forward
+
+
+def _is_target(nic: Items, inside: Items) -> bool:
+    """Return True if a VM's NIC has an IPv4 address of its own in a gateway's network."""
+    is_inside = inside["NETWORK_ID"] in (nic["NETWORK_ID"], nic.get("PARENT_NETWORK_ID"))
+    return is_inside and "IP" in nic and "SHARED" not in nic
 
 
 def _target(vm: Vm, inside: Items, nic_id: int | None) -> Vector:
     """Return the VM's NIC ``nic_id``, or else its first one, in the gateway's network."""
     for nic in nics.with_aliases(vm) if vm.lifecycle_state.exists else ():
-        is_inside = inside["NETWORK_ID"] in (nic["NETWORK_ID"], nic.get("PARENT_NETWORK_ID"))
-        has_own_ip = "IP" in nic and "SHARED" not in nic
-        if is_inside and has_own_ip and nic_id in (None, int(nic["NIC_ID"])):
+        if _is_target(nic, inside) and nic_id in (None, int(nic["NIC_ID"])):
             return nic
     which = "NIC" if nic_id is None else f"NIC {nic_id}"
     raise action_error(
@@ -224,6 +260,7 @@ def remove(call: Call, oid: int, forward_id: int) -> int:
     if forward is None:
         raise action_error(f"The router has no forward {forward_id}", attribute="FORWARD_ID")
     with Draft(call) as draft:
+        gateway_differences.require_settled(draft, oid)
         gateway_rows.end_forward(draft, forward)
     return oid
 

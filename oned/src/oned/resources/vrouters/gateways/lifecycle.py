@@ -5,6 +5,7 @@ A network's GATEWAY_TO asks for a gateway: it names the public network, or is NO
 
 from collections.abc import Mapping, Sequence
 
+from oned.model import comparison
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
@@ -16,11 +17,11 @@ from oned.model.pools import objects
 from oned.model.tables import rows
 from oned.model.tables.levels import Level
 from oned.resources.hosts.gateway_placements import PLACEMENTS
-from oned.resources.networks import holders, leases, links, ranges, tenancy, updates
+from oned.resources.networks import holders, leases, links, ranges, tenancy, updates, vlan_ids
 from oned.resources.networks.attributes import GATEWAY_SETTINGS, GATEWAY_TO, NO_OUTSIDE
 from oned.resources.networks.model import Network
 from oned.resources.networks.router_ports import PORTS
-from oned.resources.vm_sets.vrouters import gateway_rows, interfaces
+from oned.resources.vm_sets.vrouters import gateway_differences, gateway_rows, interfaces
 from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, GATEWAYS, Gateway
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vrouters.gateways import subnets
@@ -83,11 +84,25 @@ def set_up(draft: Draft, router: VirtualRouter, nics: Sequence[Items]) -> None:
 
 def create_for(draft: Draft, network: Network) -> VirtualRouter:
     """Create the gateway that a network's GATEWAY_TO asks for, with that network's owner."""
+    router = draft.insert(_named_after(network))
+    with checks.about(GATEWAY_TO):
+        _connect(draft, router, network, {}, _asked_outside(network))
+    return router
+
+
+def reinstate(draft: Draft, oid: int, network: Network, address: str) -> VirtualRouter:
+    """Create a gateway that a restore has lost, with its ID and inside address, and no outside."""
+    router = _named_after(network)
+    router.oid = oid
+    _connect(draft, draft.reinstate(router), network, {"IP": address}, None)
+    return router
+
+
+def _named_after(network: Network) -> VirtualRouter:
+    """Return a new router with a network's name, owner and permissions."""
     router = VirtualRouter(name=network.name, permissions=network.permissions)
     router.uid, router.uname = network.uid, network.uname
     router.gid, router.gname = network.gid, network.gname
-    with checks.about(GATEWAY_TO):
-        _connect(draft, draft.insert(router), network, {}, _asked_outside(network))
     return router
 
 
@@ -112,6 +127,8 @@ def _connect(
     if not (parts := subnets.served(network)):
         raise action_error("A gateway needs an IPv4 address range in its network", attribute="AR")
     _check_exclusive(call, network, parts[0].id)
+    if comparison.was_restored(call.reader):
+        gateway_differences.require_unserved(draft, subnets.wire_of(network, parts[0].id))
     ((count,),) = call.reader.rows(*_OWNED(router.uid))
     if int(count or 0) >= OWNED_MAX and not call.caller.is_admin:
         raise unauthorized(call.caller.uid, f"A user has {OWNED_MAX} gateways at most")
@@ -182,6 +199,7 @@ def _add(draft: Draft, router: VirtualRouter, network: Network, address: str) ->
 
 def _add_outside(draft: Draft, router: VirtualRouter, given: Items) -> None:
     """Lease a gateway's public address, and add its outside NIC."""
+    gateway_differences.require_settled(draft, router.oid)
     public = _network(draft, given)
     inside = draft.edit(Network, int(router.nics[0]["NETWORK_ID"]))
     if inside.oid in (public.oid, public.parent_id):
@@ -275,6 +293,7 @@ def _follow_outside(draft: Draft, router: VirtualRouter) -> None:
 
 def _remove_outside(draft: Draft, router: VirtualRouter) -> None:
     """End a gateway's forwards, retire its public address, and remove its outside NIC, if any."""
+    gateway_differences.require_settled(draft, router.oid)
     inside, outside = sides(router)
     if outside:
         for forward in draft.find(FORWARDS, router_id=router.oid):
@@ -286,7 +305,10 @@ def _remove_outside(draft: Draft, router: VirtualRouter) -> None:
 
 
 def _unplug(draft: Draft, router: VirtualRouter, nic: Items) -> None:
-    """Delete the port of a gateway's NIC, and refund its lease, which is not freed."""
+    """Delete the port of a gateway's NIC, retire its VLAN IDs, and refund its unfreed lease."""
+    if network := draft.call.peek(Network, int(nic["NETWORK_ID"])):
+        claims = vlan_ids.CLAIMS.find(draft.call.reader, network_id=network.oid)
+        gateway_rows.retire_vlans(draft, router.oid, [it.vlan_id for it in claims], network.uid)
     draft.delete(PORTS, *interfaces.port(router.oid, nic))
     usage.refund(draft, router.uid, router.gid, interfaces.quota_usage([nic]))
 

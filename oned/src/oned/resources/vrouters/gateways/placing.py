@@ -19,6 +19,7 @@ from oned.model.tables.orders import DUMMY
 from oned.resources.hosts import maintenance
 from oned.resources.hosts.gateway_placements import PLACEMENTS, Placement, Role
 from oned.resources.hosts.model import DISABLED, ERROR, INIT, OFFLINE, Host
+from oned.resources.networks import vlan_ids
 from oned.resources.networks.model import Network
 from oned.resources.vm_sets.vrouters import gateway_rows
 from oned.resources.vm_sets.vrouters.gateway_rows import GATEWAYS, Retired
@@ -26,6 +27,8 @@ from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vrouters.gateways import subnets
 
 REASON_MAX = 500
+
+type Removal = Retired | vlan_ids.Retired
 
 
 class Condition(Enum):
@@ -227,12 +230,15 @@ def reported(row: Placement, status: Status | None) -> Placement:
     return row._replace(duty=role.value, reason=xml.printable(str(status["reason"]), REASON_MAX))
 
 
-def confirm(call: Call, rows: Sequence[Placement | Retired]) -> None:
-    """Store what a host has confirmed: roles, and the removal of gateways and addresses."""
+def confirm(call: Call, rows: Sequence[Placement | Removal]) -> None:
+    """Store what a host has confirmed: roles, and the removal of gateways, addresses and VLANs."""
     with Draft(call) as draft:
         for row in rows:
             if isinstance(row, Retired):
                 gateway_rows.confirm_removal(draft, row)
+            elif isinstance(row, vlan_ids.Retired):
+                if draft.get(vlan_ids.RETIRED, *row[:3]) == row:
+                    draft.delete(vlan_ids.RETIRED, *row[:3])
             elif (
                 stored := draft.get(PLACEMENTS, *row[:2])
             ) and stored.is_leaving == row.is_leaving:

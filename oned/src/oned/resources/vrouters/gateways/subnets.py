@@ -3,13 +3,16 @@
 import re
 from collections.abc import Iterable, Mapping
 from ipaddress import IPv4Address, IPv4Network
+from itertools import pairwise
 
-from oned.agent.protocol.links import ETHERNET_MTU
+from oned.agent.protocol.links import ETHERNET_MTU, Link, Tags
 from oned.model.calls.failures import action_error
 from oned.resources.networks import guest_settings, links
 from oned.resources.networks.gateways import Gateways
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import Lease, Range
+from oned.resources.vm_sets.vrouters.gateway_differences import Wire
+from oned.resources.vms.network import nic_links
 from oned.template import types
 
 Items = Mapping[str, str]
@@ -58,6 +61,19 @@ def segment(network: Network, range_id: int) -> tuple[str, ...]:
     """Return what two ranges have in common if their guests reach each other without a router."""
     link = links.of(network, range_id)
     return link["BRIDGE"], link.get("VLAN_ID", ""), link.get("VLAN_TAGGED_ID", "")
+
+
+def wire(bridge: str, link: Link | None, tags: Tags | None) -> Wire:
+    """Return what a host connects a side with these settings to."""
+    options = link["uplink"]["options"] if link and link["uplink"] else []
+    numbers = {types.Integer().read(value, 0) for name, value in pairwise(options) if name == "id"}
+    return Wire(bridge, tuple(sorted({*numbers, tags["vlan"] if tags else 0} - {0})))
+
+
+def wire_of(network: Network, range_id: int) -> Wire:
+    """Return what a host connects the guests of a range to."""
+    items = {**links.of(network, range_id), "NETWORK_ID": str(network.oid)}
+    return wire(items["BRIDGE"], nic_links.link(items), nic_links.tags(items))
 
 
 def is_host_only(network: Network, range_id: int) -> bool:

@@ -8,12 +8,13 @@ from ipaddress import collapse_addresses, ip_network
 from typing import Any, NamedTuple, cast
 
 from oned.agent.protocol.gateways import Forward, Gateway, Lease, Side
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.slices import OBJECT, QUERY, Steps
 from oned.model.tables import rows
 from oned.resources.hosts.gateway_placements import PLACEMENTS
 from oned.resources.hosts.records import ADDRESSES
-from oned.resources.networks import links, trunks, updates
+from oned.resources.networks import bandwidth, links, ranges, trunks, updates
 from oned.resources.networks.lease_rows import LEASES
 from oned.resources.networks.model import RESERVATIONS, Network
 from oned.resources.vm_sets.vrouters import gateway_rows
@@ -78,16 +79,19 @@ def build(call: Call, router: VirtualRouter, host_id: int) -> Steps[Gateway | No
         domain=_domain(network.attribute(range_id, "SEARCH_DOMAIN")),
         forwards=[],
     )
-    if outside and (public := _network(call, outside)):
+    public = _network(call, outside) if outside else None
+    if outside and public and not _is_contested(call, public, outside["VROUTER_IP"]):
         forwards = gateway_rows.FORWARDS.find(call.reader, router_id=router.oid)
         # An address that has lost its lease, with its range, may be somebody else's by now.
         forwards = [
             it
             for it in forwards
-            if owners.get(it.target) == it.vm and public.find_range(it.range_id)
+            if owners.get(it.target) == it.vm
+            and public.find_range(it.range_id)
+            and not (it.protocol == gateway_rows.WHOLE and _is_contested(call, public, it.address))
         ]
         gateway["outside"] = _outside(call, public, outside, forwards)
-        gateway["forwards"] = list(map(_forward, forwards))
+        gateway["forwards"] = list(map(forward, forwards))
         offered = public.attribute(int(outside["VROUTER_AR_ID"]), "DNS")
         gateway["name_servers"] = gateway["name_servers"] or _addresses(offered)
     gateway["generation"] = sha256(json.dumps(gateway).encode()).hexdigest()[:16]
@@ -99,6 +103,14 @@ def _network(call: Call, nic: Items) -> Network | None:
     """Return the network of a gateway's NIC, or None if the range of its address is gone."""
     network = call.peek(Network, int(nic["NETWORK_ID"]))
     return network if network and network.find_range(int(nic["VROUTER_AR_ID"])) else None
+
+
+def _is_contested(call: Call, network: Network, address: str) -> bool:
+    """Return True if a VM or gateway that a restore has lost uses a public address by now."""
+    return comparison.was_restored(call.reader) and any(
+        comparison.CLAIMS.get(call.reader, comparison.address_key(network.oid, part.id, index))
+        for part, index in ranges.matching(network.ranges, {"IP": address})
+    )
 
 
 def _side(call: Call, network: Network, nic: Items) -> Side:
@@ -140,13 +152,15 @@ def _with_prefix(network: Network, range_id: int, address: str) -> str:
 def _outside(
     call: Call, public: Network, nic: Items, forwards: Sequence[gateway_rows.Forward]
 ) -> Side:
-    """Describe a gateway's outside NIC, with its next hops and the addresses that it forwards."""
+    """Describe a gateway's outside NIC, with its next hops, limits and forwarded addresses."""
     side = _side(call, public, nic)
     range_id = int(nic["VROUTER_AR_ID"])
     hops = [types.IP4.read(public.attribute(range_id, "GATEWAY"), None)]
     if len(side["addresses"]) > 1:
         hops.append(types.IP6.read(public.attribute(range_id, "GATEWAY6"), None))
     side["next_hops"] = [str(it) for it in hops if it]
+    if limits := bandwidth.limits(links.of(public, range_id)):
+        side["limits"] = limits
     side["addresses"] += [
         _with_prefix(public, it.range_id, it.address)
         for it in forwards
@@ -155,7 +169,7 @@ def _outside(
     return side
 
 
-def _forward(row: gateway_rows.Forward) -> Forward:
+def forward(row: gateway_rows.Forward) -> Forward:
     """Convert a stored forward to the form that hosts get."""
     return Forward(
         protocol=cast("Any", row.protocol.lower()),

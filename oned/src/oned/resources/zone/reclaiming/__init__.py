@@ -15,6 +15,7 @@ Begin with ``decision``.
 - ``disks`` books its images
 - ``addresses`` books its leases, security groups and router
 - ``places`` books its hosts, and ends an interrupted operation
+- ``gateways`` reclaims a gateway, with its forwards
 
 An *obstacle* is a reason why a VM cannot be reclaimed for now.
 """

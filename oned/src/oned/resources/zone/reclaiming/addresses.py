@@ -178,7 +178,7 @@ def _describe_network(intake: Intake, nic: Items) -> str:
         )
     # A gateway is its guests' name server and router. Nothing else records that they had one.
     is_served = "DNS" in nic and nic["DNS"] == nic.get("GATEWAY")
-    advice = f", and with GATEWAY_TO if {nic['DNS']} was its own gateway" if is_served else ""
+    advice = f", and that has {nic['DNS']} too if that was its own gateway" if is_served else ""
     return (
         f'create the network "{name}" again, with {_listed(nic, _SEGMENT) or "its VLAN"} and an'
         f" address range that has {address}{advice} (onevnet create)"
@@ -243,7 +243,9 @@ def _take(intake: Intake, network: Network, lease: Lease, holder: int) -> None:
         claims = comparison.CLAIMS.drafted(
             draft, comparison.address_key(network.oid, other.id, index)
         )
-        if claims and holder >= 0:
+        if claims and holder >= 0 and claims[0] < 0:
+            intake.block(f"gateway {holders.split(claims[0])[1]} has its address {title} too")
+        elif claims and holder >= 0:
             intake.block(f"the guest of VM {claims[0]} has its address {title} too", claims)
         elif current == holders.HELD:
             editor.free(index)

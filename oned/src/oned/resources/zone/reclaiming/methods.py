@@ -1,4 +1,4 @@
-"""Implements ``one.zone.reclaim``, which updates a restored database for one VM.
+"""Implements ``one.zone.reclaim``, which updates a restored database for one VM or gateway.
 
 To *dismiss* a difference is to keep the database's version.
 """
@@ -9,16 +9,19 @@ from enum import StrEnum
 from oned.model.access.permissions import Right
 from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import wrong_parameter
+from oned.model.calls.failures import Failure, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
 from oned.model.common import verbs
 from oned.model.federation import log
+from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.backups import chains
+from oned.resources.vm_sets.vrouters import gateway_differences
 from oned.resources.vms.model import Vm
-from oned.resources.zone.reclaiming import decision, intake
+from oned.resources.zone.reclaiming import decision, gateways, intake
 from oned.resources.zone.restores import differences, holds
 from oned.resources.zone.restores.differences import Difference
+from oned.resources.zone.restores.gateways import reasons as gateway_reasons
 from oned.resources.zone.restores.methods import authorize, build_element
 
 _FORCE = "force"
@@ -48,6 +51,45 @@ def register(registry: Registry) -> None:
         summary="Take in how a VM differs after a restore, or preview that, as XML"
         " (not in OpenNebula)",
     )
+    with registry.since(Level.SAFE_DEFAULTS):
+        registry.write(
+            "one.zone.reclaimgateway",
+            _reclaim_gateway,
+            *(integer("id"), integer("router_id"), boolean("check_only")),
+            Parameter("mode", Type.STRING, default=""),
+            rights=verbs.needed(Right.ADMIN, Zone.KIND),
+            summary="Take in how a gateway differs after a restore, or preview that, as XML"
+            " (not in OpenNebula)",
+        )
+
+
+def _reclaim_gateway(call: Call, oid: int, router_id: int, check_only: bool, mode: str) -> str:
+    """Handle ``one.zone.reclaimgateway``, whose modes and answer are those of ``one.zone.reclaim``.
+
+    The ``mode`` "force" leaves out forwards to addresses that no VM has.
+    """
+    _check(call, oid, mode)
+    result, lines = Result.NONE, []
+    if row := gateway_differences.ROWS.get(call.reader, router_id):
+        lines = [("REASON", it) for it in gateway_reasons(call, row)]
+        try:
+            with Draft(trial := call.again()) as draft:
+                if mode == _DISMISS:
+                    effects = gateways.dismiss(draft, row)
+                else:
+                    effects = gateways.reclaim(draft, row, is_forced=mode == _FORCE)
+        except Failure as failure:
+            result = Result.BLOCKED
+            lines.append(("OBSTACLE", failure.text))
+            if not check_only:
+                call.audit_event = AuditEvent(call.author, error=result.name)
+        else:
+            result = Result.READY if check_only else Result.DONE
+            lines += [("EFFECT", it) for it in effects]
+            if not check_only:
+                Draft(call).commit(*trial.changes)
+                call.ids.update(trial.ids)
+    return build_element("RECLAIM", [("GATEWAY_ID", router_id), ("RESULT", result.value), *lines])
 
 
 def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> str:
@@ -58,7 +100,9 @@ def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> s
     dismisses the VM's difference instead. The ``mode`` "force" accepts the definition stored on the
     VM's host although the guest or its files differ from it.
     """
-    _check(call, oid, vm_id, mode)
+    _check(call, oid, mode)
+    if vm_id < 0:
+        raise wrong_parameter("vm_id must be the ID of a VM: see one.zone.differences")
     difference = differences.load(call.reader, vm_id)
     if mode == _DISMISS:
         return _dismiss(call, vm_id, difference, check_only=check_only)
@@ -101,11 +145,9 @@ def _waits(call: Call, backups: Iterable[chains.ChainDifference]) -> list[str]:
     return [intake.awaiting(name) for name in sorted(names)]
 
 
-def _check(call: Call, oid: int, vm_id: int, mode: str) -> None:
+def _check(call: Call, oid: int, mode: str) -> None:
     """Raise ``Failure`` unless the caller and the arguments allow the call."""
     authorize(call, oid)
-    if vm_id < 0:
-        raise wrong_parameter("vm_id must be the ID of a VM: see one.zone.differences")
     if mode not in ("", _FORCE, _DISMISS):
         raise wrong_parameter(f'mode must be empty, "{_FORCE}" or "{_DISMISS}"')
 

@@ -22,7 +22,8 @@ from oned.model.pools import xml
 from oned.model.zones import Zone
 from oned.resources.backups import chains
 from oned.resources.datastores import Datastore
-from oned.resources.zone.restores import differences
+from oned.resources.vm_sets.vrouters import gateway_differences
+from oned.resources.zone.restores import differences, gateways
 
 
 def register(registry: Registry) -> None:
@@ -59,7 +60,7 @@ def _list(call: Call, oid: int) -> str:
 
 
 def _render(call: Call) -> Steps[str]:
-    """Return XML with the comparison's state, the open sources, and the differing VMs and backups.
+    """Return XML with the comparison's state, the open sources, and all that differs.
 
     The generator yields the cost of each step, so that the server can pause.
     """
@@ -73,6 +74,11 @@ def _render(call: Call) -> Steps[str]:
             fields = [("ID", oid), ("NAME", vm.name), ("KIND", vm.kind)]
             fields += [("RUNNING_ON", name) for name in vm.running_on]
             parts.append(build_element("VM", fields, vm.reasons))
+        yield OBJECT
+    for oid in gateways.ids(call.reader):
+        if row := gateway_differences.ROWS.get(call.reader, oid):
+            fields = [("ID", oid), *(("RUNNING_ON", name) for name in row.hosts)]
+            parts.append(build_element("GATEWAY", fields, gateways.reasons(call, row)))
         yield OBJECT
     for chain in chains.differences(call.reader):
         fields = [("VM_ID", chain.vm), ("NAME", chain.vm_name), ("DATASTORE_ID", chain.datastore)]
