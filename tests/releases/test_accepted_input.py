@@ -59,6 +59,7 @@ EXCEPTIONS = {
     "`PERSISTENT`": ("image.*", "PERSISTENT", "value|repeated"),
     "`INHERITED_SECURITY_GROUPS`": (".*", r"\w+/INHERITED_SECURITY_GROUPS", "value"),
     "A disk's `NEW_IMAGE_DS`": (".*", "DISK/NEW_IMAGE_DS", "value"),
+    "An empty upload": ("image.allocate", "UPLOAD_BYTES", "value"),
     "`IPAM_MAD`": ("vn.*", "(AR/)?IPAM_MAD", "value|vector"),
     "A vector for an unsupported feature": (".*", f"{_FEATURES}|FROM_BACKUP_DS", "vector"),
     "`FENCE_AGENT`": ("host.update", "FENCE_AGENT", "value|repeated"),
@@ -90,7 +91,7 @@ EXCEPTIONS = {
 }
 """By the start of its row in the manual: patterns for the call, the attribute and the form."""
 
-VM = "CPU=0.01\nMEMORY=1"
+VM = "CPU=0.01\nMEMORY=8"
 NETWORK = "VN_MAD=bridge\nBRIDGE=br0"
 DATASTORE = "DS_MAD=dummy\nTM_MAD=dummy"
 IMAGE = "TYPE=DATABLOCK\nSIZE=1"

@@ -72,6 +72,8 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
     _check_quotas(call, datastore, max(image.size, 1))
     origin = origins.origin(call, datastore, image, is_app=export is not None)
     length = checks.optional(original, UPLOAD, attributes.UPLOAD_BYTES, None)
+    if length == 0:
+        raise internal_error("The file is empty", attribute=UPLOAD)
     if export:
         export.complete(origin)
         image.size = max(_app_size(call, target, origin, export), 1)

@@ -2,6 +2,7 @@
 
 from collections.abc import Container, Mapping
 from hashlib import sha256
+from ipaddress import ip_network
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
@@ -15,6 +16,8 @@ from oned.template.schema import Schema
 RANGES_MAX = 256
 
 _MULTICAST = 1 << 40
+_MULTICAST_IP = ip_network("224.0.0.0/4")
+_MULTICAST_IP6 = ip_network("ff00::/8")
 _FIXED = ("TYPE", "IP", "MAC", "IP6", "SHARED")
 _DEFINITION = Schema(
     {
@@ -68,6 +71,7 @@ def add(call: Call, network: Network, vector: Vector) -> None:
         added.mac = _first_mac(call, added, vector)
     added.size = _size(added, vector.get("SIZE") or _rest_of_prefix(added))
     _check_extent(added)
+    _check_unicast(added, 0)
     network.ranges.append(added)
 
 
@@ -103,8 +107,9 @@ def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
     size = _size(found, vector["SIZE"]) if vector.get("SIZE") else found.size
     if network.is_reservation and size != found.size:
         raise internal_error("The SIZE of a reservation cannot be changed.", attribute="SIZE")
-    found.size = size
+    former_size, found.size = found.size, size
     _check_extent(found)
+    _check_unicast(found, former_size)
 
 
 def check_restricted(call: Call, new: Mapping[str, str], old: Mapping[str, str]) -> None:
@@ -258,6 +263,21 @@ def _check_extent(changed: Range) -> None:
             f"PORT_START + SIZE * PORT_SIZE must not exceed {attributes.PORT_MAX}",
             attribute="PORT_SIZE",
         )
+
+
+def _check_unicast(changed: Range, former_size: int) -> None:
+    """Refuse a range that gains multicast IP addresses beyond its first ``former_size``."""
+    for key, first, block in (
+        ("IP", changed.ip, _MULTICAST_IP),
+        ("IP6", changed.ip6, _MULTICAST_IP6),
+    ):
+        if first is not None and max(first + former_size, int(block[0])) < min(
+            first + changed.size, int(block[-1]) + 1
+        ):
+            raise internal_error(
+                f"The range has multicast addresses, those of {block}, which no NIC can use",
+                attribute=key,
+            )
 
 
 def check_shared(network: Network) -> None:

@@ -132,6 +132,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     if wanted_context is not None:
         vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables, origin))
         origin.warnings.extend(file_images.script_warnings(vm, context_paths.names(vm)))
+    hardware.check_bootable_memory(vm)
     domain.check(draft.call, vm)
     origin.warnings.extend(requirements.resolve(user_template, Template(), variables.expand))
     spellings.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))

@@ -83,10 +83,26 @@ INTERNAL_ITEMS = (
 )
 """The items of OS that ``resolve`` does not take from a template."""
 
+MEMORY_MIN_MB = 8
+
 _CAN_BE_OFF = {
     name: [key for key, kind in schema.fields.items() if isinstance(kind, fields.OrOff)]
     for name, schema in attributes.SECTIONS.items()
 }
+
+
+def check_bootable_memory(vm: Vm) -> None:
+    """Raise ``Failure`` if a VM has an image, but less memory than any guest needs to boot.
+
+    Such a size was meant as GB. A VM without an image has nothing to boot, and may have any size.
+    """
+    size = int(vm.spec.get("MEMORY"))
+    if size < MEMORY_MIN_MB and any("IMAGE_ID" in disk for disk in vm.spec.vectors("DISK")):
+        cause = f"is in MB, and no guest boots with less than {MEMORY_MIN_MB}"
+        advice = f"For {size} GB, give {size * 1024}"
+        raise internal_error(
+            f"MEMORY {cause}. {advice}", attribute="MEMORY", reason=f"Memory {cause}. {advice}"
+        )
 
 
 def check_capacity(given: Template) -> None:

@@ -32,6 +32,7 @@ from oned.resources.vms.lifecycle import (
     step,
     work,
 )
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.hotplug.orders import UNPLUG_SECONDS
 from oned.resources.vms.steps.teardown import UNPLACED
@@ -75,6 +76,8 @@ class Resize(Operation):
         if is_live:
             sizing.check_live(vm, self.new)
         sizing.apply(vm, self.new, is_live=is_live)
+        if self.new.memory_mb < self.old.memory_mb:
+            hardware.check_bootable_memory(vm)
         if numa.is_bound(vm) and not is_live:
             numa.resize(vm)
             run.refit_home()
