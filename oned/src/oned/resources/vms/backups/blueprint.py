@@ -46,6 +46,7 @@ _ITEMS_OF_SERVER = {
 }
 _OF_DISK = (*disks.DERIVED, "ORIGINAL_NEXT_SNAPSHOT", "ALLOW_ORPHANS", "COMPATIBLE_SYS_DS")
 _OF_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "DRIVER", "TM_MAD_SYSTEM", "TYPE", "FORMAT", "FS")
+_HOST_NAMES = ("SET_HOSTNAME", "HOSTNAME")
 _DEVICES = ("DISK", "NIC", "NIC_ALIAS", "PCI", "NUMA_NODE")
 _GENERATED_NAME = re.compile(r"NIC[0-9]+(_ALIAS[0-9]+)?")
 _OF_INTERFACE = re.compile(r"ETH([0-9]+)_(\w+)")
@@ -62,6 +63,7 @@ class Saved(NamedTuple):
     template: Template
     backups: Backups = NO_BACKUPS
     firmware: str | None = None
+    name: str = ""
 
     @staticmethod
     def parse(text: str) -> Saved:
@@ -72,15 +74,16 @@ class Saved(NamedTuple):
                 Template.parse(etree.tostring(next(iter(body.elements(name))), encoding="unicode"))
                 for name in ("TEMPLATE", "USER_TEMPLATE")
             )
-            return Saved(body.integer("UID"), spec, template, backup_settings.ELEMENT.read(body))
+            backups = backup_settings.ELEMENT.read(body)
+            return Saved(body.integer("UID"), spec, template, backups, name=body.text("NAME"))
         except ValueError, StopIteration, RuntimeError, TemplateError:
             raise action_error("The backup's vm.xml is damaged") from None
 
     @property
     def vm(self) -> Vm:
-        """A temporary, nameless ``Vm`` with the saved owner, templates and backup settings."""
+        """A temporary ``Vm`` with the saved name, owner, templates and backup settings."""
         return Vm(
-            name="",
+            name=self.name,
             stime=0,
             uid=self.uid,
             spec=self.spec,
@@ -229,8 +232,11 @@ def _context(draft: Draft, vm: Vm, items: dict[str, str], notes: list[str]) -> d
 
     With NETWORK = YES, the generated ETHn_ variables are left out, and the user's own are
     renumbered. FILES_DS is rewritten in ``items`` to name images by ID; if they are unknown, a
-    warning is appended to ``notes``.
+    warning is appended to ``notes``. A host name that is the VM's name becomes that of the new VM.
     """
+    for key in _HOST_NAMES:
+        if vm.name and f"{items.get(key)}.".startswith(f"{vm.name}.") and key in items:
+            items[key] = "$NAME" + items[key].removeprefix(vm.name)
     if items.get("FILES_DS"):
         files = (
             file for file in vm.spec.vectors(file_images.VECTOR) if file.get("USE") == "CONTEXT"

@@ -39,7 +39,7 @@ def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
     """
     if backups.is_dummy(backup):
         vm = call.load(Vm, backups.saved_vm(backup))
-        return Saved(vm.uid, vm.spec, vm.template, vm.backups), backup.backup_disk_ids
+        return Saved(vm.uid, vm.spec, vm.template, vm.backups, name=vm.name), backup.backup_disk_ids
     repository = repositories.with_password(call, backups.repository(call, backup))
     query = Describe(query="backup", repository=repository, source=source)
     result = call.reader.ask(backups.worker(call, backup), query)

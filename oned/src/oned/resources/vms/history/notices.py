@@ -3,6 +3,9 @@
 Each kind of notice contains a fixed text, its *notice marker*, by which it is found and removed.
 """
 
+from contextlib import suppress
+from datetime import UTC, datetime
+
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
 from oned.resources.vms.history import transitions
@@ -10,6 +13,7 @@ from oned.resources.vms.history.events import Event
 from oned.resources.vms.model import Vm
 
 _SEPARATOR = " | "
+_DATE = "%a %b %d %H:%M:%S %Y"
 
 
 def find(vm: Vm, marker: str) -> str:
@@ -31,6 +35,16 @@ def show(draft: Draft, vm: Vm, marker: str, message: str, *events: Event) -> Non
 def remove(vm: Vm, marker: str) -> None:
     """Remove the notices that contain ``marker`` from the VM's ERROR."""
     _replace(vm, marker)
+
+
+def remove_failure(vm: Vm, action: str, before: int) -> None:
+    """Remove from ERROR the failure of ``action``, such as "deploy", if it is dated ``before``."""
+    for part in vm.template.get("ERROR").split(_SEPARATOR):
+        date, is_of_action, _ = part.partition(f": {action.upper()}: ")
+        with suppress(ValueError):  # An owner can write any ERROR.
+            time = datetime.strptime(date, _DATE).replace(tzinfo=UTC).timestamp()
+            if is_of_action and time < before:
+                _replace(vm, part)
 
 
 def _replace(vm: Vm, marker: str, *new: str) -> None:

@@ -26,7 +26,7 @@ from oned.model.pools import xml
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.history import transitions
+from oned.resources.vms.history import notices, transitions
 from oned.resources.vms.history.events import Stage
 from oned.resources.vms.lifecycle import reporting, restore_guard, store
 from oned.resources.vms.lifecycle.declaration import (
@@ -187,8 +187,9 @@ def redirect(run: Run, fenced: set[Role], *, is_portable: bool, restarts: bool) 
 def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
     """Close the order ``sent``, and continue its operation or retirement with the host's result.
 
-    The result is logged, and an unhandled error becomes the VM's ERROR. The result is ignored if
-    the order was finished or replaced meanwhile.
+    The result is logged, and an unhandled error becomes the VM's ERROR. A success removes an
+    earlier operation's error of the same action. The result is ignored if the order was finished or
+    replaced meanwhile.
     """
     with store.editing(draft, draft.edit(Vm, sent.oid)) as run:
         row = next(
@@ -209,6 +210,8 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
         with transition(run, f"{action} on {row.target.host}: order {outcome}"):
             if outcome != "done":
                 run.problem = f"{action.upper()}: {result['message']}"
+            elif run.open and action != run.open.kind:  # Otherwise it waits for the commit.
+                notices.remove_failure(run.vm, action, before=run.open.since)
             if warning := result.get("warning"):
                 run.log("W", xml.printable(f"{action.upper()}: {warning}"))
             if row.purpose == RETIRE:
@@ -242,6 +245,8 @@ def retry(run: Run) -> bool:
         return bool(failed)
     operation = operation_of(run)
     _continue(run, operation, operation.retry(run))
+    if run.awaited:
+        notices.remove_failure(run.vm, run.awaited.order["work"]["action"], run.call.now + 1)
     return True
 
 
@@ -383,6 +388,8 @@ def _continue(run: Run, operation: Operation, following: Next, *, must_wait: boo
         del run.orders[replaced.host_id]
     if following in (Outcome.COMMIT, Outcome.ABORT):
         restarts = run.current.restarts_guest
+        if following is Outcome.COMMIT:
+            notices.remove_failure(run.vm, run.current.kind, before=run.current.since)
         state = operation.commit(run) if following is Outcome.COMMIT else operation.abort(run)
         reporting.note_end(run, operation, state, is_committed=following is Outcome.COMMIT)
         _end(run, state)
