@@ -109,14 +109,14 @@ def test_a_tenant_finds_nothing_of_another(demo, visit):
     for path, text in {
         "vms?search=private": "Nothing matches",
         "networks/0": "own-vm",
-        f"vms/{theirs}": "Not authorized",
+        f"vms/{theirs}": "You may not",
         "operations": "Nothing is in progress",
-        f"vms/{theirs}/screen": "Not authorized",
+        f"vms/{theirs}/screen": "You may not",
         "vms/new": "No templates yet",
         f"vms/new?template={template}": "You may not use template",
-        "zone": "Not authorized",
+        "zone": "You may not",
         "images": "No images yet",
-        "hosts/0": "Not authorized",
+        "hosts/0": "You may not",
         "quotas": "of 5",
     }.items():
         tenant.go(path, text)
@@ -127,7 +127,7 @@ def test_a_tenant_finds_nothing_of_another(demo, visit):
 
     tenant.go(f"vms/{own}", "own-vm")
     demo.call("vm.chown", own, 3, -1)
-    tenant.sees("Not authorized")
+    tenant.sees("You may not")
     demo.call("user.enable", 2, False)
     tenant.sees("Log in")
 

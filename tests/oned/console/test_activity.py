@@ -140,14 +140,14 @@ async def test_an_open_page_gets_new_records_and_a_deleted_object_has_no_name(ad
     ("form", "objects"),
     [
         ("vm-create", [{"type": "template", "id": 0, "owner": 0, "name": "private"}]),
-        ("zone-transfer", []),
+        ("zone-transfer", [{"type": "zone", "id": 0, "owner": -1, "name": "OpenNebula"}]),
     ],
 )
 async def test_a_refused_form_names_the_kind_of_its_id(alice, one, monkeypatch, form, objects):
     await one("template.allocate", "NAME=private")
     lines = []
     monkeypatch.setattr("oned.telemetry.logs.write_json", lambda _event, new: lines.extend(new))
-    await describe(alice, form, 0)
+    await submit(alice, form, 0)
     assert [json.loads(it)["objects"] for it in lines] == [objects]
 
 

@@ -111,15 +111,20 @@ async def test_the_outlooks_follow_each_step(admin, one):
     assert counts == {"protected": 1, "blocked": 3, "unprotected": 0, "recreated": 0}
 
 
-async def test_a_tenant_learns_only_what_follows_from_their_own_vm(alice, one):
+async def test_a_tenant_learns_the_outlook_of_their_own_vm_but_nothing_about_hosts(alice, one):
     own, foreign = await deploy(one, "own", datastore=0), await deploy(one, "foreign")
     await one("vm.chown", own, 2, 1)
     await one("cluster.update", 0, "HA_POLICY=RECREATE", 1)
     outlook = (await alice.view(view="vm-availability", id=own))["data"]
     assert outlook == {
         "policy": "Restart, or recreate if its disks are local",
-        "group": None,
-        "reasons": [],
+        "group": "blocked",
+        "reasons": [
+            {
+                "cause": "zone",
+                "text": "The zone could not restart it at present. Ask an administrator.",
+            }
+        ],
         **dict.fromkeys(("is_inherited", "is_recreated", "is_local"), True),
     }
     form = await describe(alice, "vm-ha-policy", own)

@@ -109,7 +109,7 @@ async def test_a_group_gets_its_rule_once_if_its_submit_is_repeated(admin, one):
     assert first["notes"] == []
 
 
-async def test_refused_pages_and_forms_have_one_audit_record_each(alice, vm, monkeypatch):
+async def test_refused_pages_and_submits_are_recorded_but_no_previews(alice, vm, monkeypatch):
     lines = []
     monkeypatch.setattr("oned.telemetry.logs.write_json", lambda _event, new: lines.extend(new))
     await alice.view(view="vm", id=vm)
@@ -117,8 +117,8 @@ async def test_refused_pages_and_forms_have_one_audit_record_each(alice, vm, mon
     await submit(alice, "vm-resize", vm)
     await submit(alice, "vm-hold", vm)
     found = [json.loads(it) for it in lines]
-    calls = ["vm.console", "vm.hold.console", "vm.resize.console"]
-    assert ([it["call"] for it in found[:3]], len(found)) == (calls, 4)
+    calls = ["vm.console", "vm.resize.console"]
+    assert ([it["call"] for it in found[:2]], len(found)) == (calls, 3)
     for it in found:
         assert (it["user"], it["address"], it["error"]) == ("alice", "127.0.0.1", "AUTHORIZATION")
         assert it["objects"] == [{"type": "vm", "id": vm, "owner": 0, "name": "web"}]

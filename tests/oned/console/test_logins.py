@@ -187,7 +187,7 @@ async def test_a_malformed_request_is_refused(alice, body):
 
 
 async def test_a_tenant_gets_nothing_of_the_zone(alice):
-    assert "Not authorized" in (await alice.view(view="zone"))["error"]
+    assert "You may not" in (await alice.view(view="zone"))["error"]
 
 
 async def test_leases_come_in_pages_and_only_those_that_the_api_shows(alice, one):
@@ -197,7 +197,7 @@ async def test_leases_come_in_pages_and_only_those_that_the_api_shows(alice, one
         vm = await one("vm.allocate", f"CPU=1 MEMORY=1 NIC=[NETWORK_ID={oid}]", True)
         await one("vm.chown", vm, owner, -1)
     await one("vdc.delgroup", 0, 1)  # which may use all networks
-    assert "Not authorized" in (await alice.view(view="network", id=oid))["error"]
+    assert "You may not" in (await alice.view(view="network", id=oid))["error"]
     await one("vn.chown", oid, 2, -1)
     for offset, vms in [(0, [0, 2]), (2, [3, 4]), (4, [])]:
         page = (await alice.view(view="network", id=oid, offset=offset, limit=2))["data"]

@@ -103,7 +103,7 @@ async def test_capacity_and_troubles_are_those_that_the_user_may_see(admin, alic
     ]
     hers = (await alice.view(view="overview"))["data"]
     assert (hers["attention"], hers["cpu"]["total"], sum(hers["vms"].values())) == ([], 0, 0)
-    assert "Not authorized" in (await alice.view(view="health"))["error"]
+    assert "You may not" in (await alice.view(view="health"))["error"]
 
 
 async def test_many_troubles_of_one_kind_are_counted(admin, add_host):

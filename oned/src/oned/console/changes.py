@@ -4,6 +4,7 @@
 results contain users' text, unescaped.
 """
 
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -44,6 +45,8 @@ def _phrases(change: dict[str, Any]) -> Iterator[str]:
     for name, sides in change.get("values", {}).items():
         label = _label(name)
         show = _permissions if name == "permissions" else _text
+        if (change["type"], name) == ("acl", "rule"):
+            label, show = "allows", _rule
         if "added" in sides or "removed" in sides:
             for side, members in sides.items():
                 yield f"{label} {side}: {', '.join(map(_text, members))}"
@@ -78,6 +81,12 @@ def _permissions(mode: object) -> str:
         if rights := [word for bit, word in _RIGHTS.items() if int(digit) & bit]:
             holders.append(f"{holder}: {', '.join(rights)}")
     return f"{mode} ({'; '.join(holders) or 'no rights'})"
+
+
+def _rule(rule: object) -> str:
+    """Spell out an ACL rule's rights, followed by the rule as ``oneacl`` takes it."""
+    rights = re.search(r" ([A-Z+]+)(?: \S+)?$", str(rule))
+    return f"{rights[1].lower().replace('+', ', ')} ({_text(rule)})" if rights else _text(rule)
 
 
 def _text(value: object) -> str:

@@ -41,7 +41,7 @@ from oned.console.views import (
 )
 from oned.console.views.base import Json, Query, Shared, View
 from oned.model.calls import wording
-from oned.model.calls.failures import NO_DATABASE, Code, Failure
+from oned.model.calls.failures import NO_DATABASE, Failure
 from oned.raft.types import NO_SERVER, Role
 from oned.transactions.shares import Payer, Shares
 
@@ -268,8 +268,8 @@ class _Page:
     async def _follow(self, key: str, query: Query) -> None:
         """Send a view under ``key``, and again whenever it changes, until cancelled.
 
-        A failed read is sent as an error, and audited if a right was missing. An unknown view
-        raises ``msgspec.DecodeError``.
+        A failed read is sent as an error, and audited if the first one lacked a right. An unknown
+        view raises ``msgspec.DecodeError``.
         """
         viewer = self._viewer
         if query.view not in VIEWS:
@@ -285,7 +285,7 @@ class _Page:
                 if sent:  # Opening a page is not a refresh.
                     self._budget.charge(view, viewer.uid, work.seconds)
                 if message != sent:
-                    if failure:
+                    if failure and not sent:  # A page that was open already asked for nothing.
                         viewer.note_refusal(query.view, query.id, failure)
                     await self._send(sent := message)
                 if (rest := REST_FACTOR * work.seconds) > TICK_SECONDS:
@@ -322,7 +322,6 @@ async def _read(view: View) -> tuple[Json, Failure | None]:
     try:
         return {"data": await view.read()}, None
     except Failure as failure:
-        is_missing = failure.code is Code.NO_EXISTS
-        return {"error": wording.sentence(failure.reason) if is_missing else failure.text}, failure
+        return {"error": wording.sentence(failure.reason)}, failure
     except StorageError:
         return {"error": NO_DATABASE}, None

@@ -13,6 +13,7 @@ from oned.console.viewer import Viewer
 from oned.model.audit import comparing
 from oned.model.calls import access
 from oned.model.pools.objects import MODELS, Kind
+from oned.resources.zone.audit import in_any_case
 from oned.transactions.fair_scheduling import pause
 
 NAMESAKES_MAX = 10
@@ -90,8 +91,12 @@ class Names:
                 row[f"{field}_name"] = labels.get(row[field])
 
     async def find(self, noun: str, name: str) -> list[int]:
-        """Return the IDs of up to ``NAMESAKES_MAX`` visible objects of this name, newest first."""
-        named = self._call.reader.rows(kinds()[noun].ids_where("name = ?", is_live=False), (name,))
+        """Return the IDs of up to ``NAMESAKES_MAX`` visible objects of this name, newest first.
+
+        The name's case is ignored.
+        """
+        sql = kinds()[noun].ids_where("name GLOB ?", is_live=False)
+        named = self._call.reader.rows(sql, (in_any_case(name),))
         visible = await self.visible(noun, [int(oid or 0) for (oid,) in named])
         return sorted(visible, reverse=True)[:NAMESAKES_MAX]
 

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, groupby
 from typing import Any
 
-from oned.console import messages
+from oned.console import advice, messages
 from oned.console.names import Names
 from oned.console.viewer import Viewer
 from oned.fitness import problem_list, problems
@@ -36,6 +36,14 @@ _FILTERS = {
     problems.VM_UNPLACED: "?group=waiting",
     problems.IMAGE_ERROR: "?group=error",
 }
+_ON_OTHER_PAGES = {
+    problems.VM_BLOCKED.name: {
+        "text": "Some VMs would not restart if their host failed.",
+        "remedy": advice.remedy(problems.VM_BLOCKED, is_admin=True),
+        "link": {"path": "availability?group=blocked", "label": "Show these VMs"},
+    }
+}
+"""The problems of the zone whose objects a page lists by name, with a link to that page."""
 _OUTAGES = (problems.HOST_DOWN, problems.DATASTORE_ERROR, problems.VM_FAILED)
 """The problems that are shown as errors: the object is unusable, even if the zone is fine."""
 
@@ -59,6 +67,7 @@ def of_zone(concerns: Iterable[Concern], reports: Sequence[Mapping[str, Any]]) -
                 "text": f"{concern.text}.",
                 "remedy": concern.remedy,
             }
+            | _ON_OTHER_PAGES.get(concern.name, {})
         )
     return shown
 
@@ -93,8 +102,9 @@ async def of_objects(
         objects = list(group)
         first = objects[0]
         page = _PAGES.get(first.noun, "")
+        remedy = advice.remedy(first.problem, is_admin=viewer.caller.is_admin)
         if first.oid == ALL_HOSTS:
-            items += [_item(first, page, "The hosts")] if viewer.caller.is_admin else []
+            items += [_item(first, page, "The hosts", remedy)] if viewer.caller.is_admin else []
             continue
         visible = await names.visible(first.noun, [entry.oid for entry in objects])
         visible_entries = [entry for entry in objects if entry.oid in visible]
@@ -105,14 +115,16 @@ async def of_objects(
                 name = f"The backup job {name}"
             elif first.noun == "hook":
                 name = f"The hook {name}"
-            items.append(_item(entry, page and f"{page}/{entry.oid}", name))
+            items.append(_item(entry, page and f"{page}/{entry.oid}", name, remedy))
         if (more := len(visible_entries) - NAMED) > 0:
             rest = first._replace(text=f"{'have' if more > 1 else 'has'} this problem", cause="")
-            items.append(_item(rest, page + _FILTERS.get(first.problem, ""), f"{more:,} more"))
+            items.append(
+                _item(rest, page + _FILTERS.get(first.problem, ""), f"{more:,} more", remedy)
+            )
     return items
 
 
-def _item(affected: Affected, path: str, name: str) -> dict[str, Any]:
+def _item(affected: Affected, path: str, name: str, remedy: str) -> dict[str, Any]:
     """Return the dict that displays one object's problem, with its text, cause and remedy.
 
     The browser shows ``name`` before the text, as a link to the console's ``path``.
@@ -124,5 +136,5 @@ def _item(affected: Affected, path: str, name: str) -> dict[str, Any]:
         "name": name,
         "text": affected.text,
         "detail": messages.plain(affected.cause),
-        "remedy": affected.problem.remedy,
+        "remedy": remedy,
     }

@@ -107,7 +107,6 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         failure = failures.from_template(error)
     if failure is None or _is_premature(failure, refused := form.explain(failure), form):
         return shown
-    form.note_refusal(failure)
     return shown | {"refusal": {"field": refused.field, "text": refused.text}}
 
 

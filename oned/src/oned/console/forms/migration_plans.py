@@ -56,7 +56,6 @@ async def describe(viewer: Viewer, ids: Sequence[int], typed: Mapping[str, str])
         try:
             previews[str(oid)] = await planner.add(oid)
         except Failure as failure:
-            viewer.note_refusal("vm-migrate", oid, failure)
             reason = wording.sentence(messages.plain(failure.reason))
             previews[str(oid)] = {"refusal": {"text": reason}}
         await pause()

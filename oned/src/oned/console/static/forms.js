@@ -335,11 +335,18 @@ export async function openForm(target, { subject, done, prepare } = {}) {
 export const formButton = (label, target, options = {}) =>
   h(`button.${options.style ?? ""}`, { type: "button", "data-key": `${target.form} ${label}`, "aria-label": options.label, onclick: () => openForm(target, options) }, label);
 
-/** A form within a page. It lives in `page.has` until the target changes. */
-export function pageForm(page, target, { subject, done }) {
+/** A form within a page. It lives in `page.has` until the target changes. The next form gets what was typed into the field `kept`. */
+export function pageForm(page, target, { subject, done, kept }) {
   const key = JSON.stringify(target);
   if (page.has.form?.isConnected && page.has.form.dataset.key === key) return h("div", { "data-key": key, "data-foreign": true });
   const holder = (page.has.form = h("div", { "data-key": key, "data-foreign": true }, h("p.muted", "Loading…")));
-  describe(target, () => holder.isConnected).then((described) => holder.replaceChildren(mount(target, described, { subject, ended: done })));
+  holder.addEventListener("input", ({ target: { name, value } }) => name === kept && (page.has.typed = value));
+  describe(target, () => holder.isConnected).then((described) => {
+    holder.replaceChildren(mount(target, described, { subject, ended: done }));
+    const control = page.has.typed && holder.querySelector(`[name="${kept}"]`);
+    if (!control) return;
+    control.value = page.has.typed;
+    control.dispatchEvent(new Event("input", { bubbles: true }));
+  });
   return holder;
 }

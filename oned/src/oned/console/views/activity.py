@@ -53,6 +53,7 @@ _GROUPS = {
 """The condition of each filter on records."""
 _CREATED = {"one.template.instantiate": "vm", "one.vntemplate.instantiate": "vnet"}
 _NEW_VM = ("one.vm.allocate", "one.template.instantiate")
+_SHARING = {"one.acl.addrule": "Share", "one.acl.delrule": "Stop sharing"}
 _ALSO_ENDED = ("one.vmpool.info", -2, -1, -1, -2)
 _ERROR_LINE = "<SEVERITY>E<"
 _VM_ID = columns.by_number("ID")
@@ -365,6 +366,9 @@ def _of_record(names: Names, time: int, record: Json) -> Json:
     if own is None and not method.endswith(".allocate"):
         own = next(iter(listed), None)
     others = [it for it in listed if it != own and parameters.get(f"{it[0]}_id") == it[1]]
+    task = _listing(method) or tasks.of_call(method, parameters)
+    if method in _SHARING and (shared := [it for it in listed if it[0] != "acl"]):
+        own, task = shared[0], _SHARING[method]
     error = record.get("error", "")
     former = {
         (subject["type"], subject["id"]): subject.get("name") for subject in record["objects"]
@@ -372,7 +376,7 @@ def _of_record(names: Names, time: int, record: Json) -> Json:
     return {
         "key": record["id"],
         "time": time,
-        "task": _listing(method) or tasks.of_call(method, parameters),
+        "task": task,
         "object": own and _object(names, *own),
         "former_name": own and former[own],
         "author": sentences.author(record),

@@ -1,7 +1,7 @@
 """Console views that say which VMs would restart if their host failed, and why others would not.
 
 A host's forecast has the outlooks of its running VMs. Both depend on hosts, clusters and other
-users' VMs, so only administrators get them.
+users' VMs, so only administrators get them in full.
 """
 
 from collections.abc import Hashable
@@ -64,7 +64,7 @@ class VmAvailabilityView(Paced):
     async def read(self) -> Json:
         """Return the VM's ``policy``, and the ``reasons`` against a restart.
 
-        Only an administrator gets the full outlook of a running VM, which has a ``group``.
+        Only an administrator or the owner gets the outlook of a running VM, which has a ``group``.
         Otherwise the answer follows from the VM and its policy. ``is_local`` says that local files
         keep it from restarting with its data.
         """

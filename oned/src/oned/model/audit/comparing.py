@@ -11,7 +11,7 @@ from typing import Any
 from msgspec import Struct
 
 from oned.base.errors import TemplateError
-from oned.model.access import rules
+from oned.model.access import acl, rules
 from oned.model.audit import facts
 from oned.model.audit.facts import Account, SideTable
 from oned.model.audit.records import CREATED, DELETED, NOBODY, Change, Subject
@@ -116,7 +116,7 @@ def compare(
             account_names[account] = str(latest[1]) if latest else ""
         return account_names[account]
 
-    for position, identity in enumerate({**named, **rows, **side_facts}):
+    for position, identity in enumerate({**named, **rows, **side_facts, **_shared(rows, stored)}):
         name, oid = identity
         declared = types[name]
         if written := rows.get(identity):
@@ -143,6 +143,24 @@ def compare(
             subjects.append((name, oid, before[at]))
         subjects.append((name, oid, NOBODY if at is None else row[at]))
     return subjects, changes, omitted
+
+
+def _shared(rows: _Rows, stored: Stored) -> dict[_Identity, None]:
+    """Return the existing single objects of the ACL rules in a change that writes nothing else."""
+    if any(name != "acl" for name, _ in rows):
+        return {}
+    written = [
+        acl.Rule(*(after or before)[1:]) for before, after in rows.values() if after or before
+    ]
+    return {
+        (name, rule.resource & acl.ID): None
+        for rule in written
+        if rule.resource & acl.INDIVIDUAL
+        for name, declared in _types().items()
+        if declared.kind
+        and rule.resource & declared.kind.type
+        and stored(declared.table, (rule.resource & acl.ID,))
+    }
 
 
 def _read(

@@ -44,7 +44,7 @@ class Search(NamedTuple):
         conditions: SQL that each record must fulfil, with its parameters.
         objects: types and IDs. Unless this is None, a record needs one, ``uid`` or ``name``.
         uid: a caller.
-        name: the name that a caller or object had at the time.
+        name: the name that a caller or object had at the time, in any case.
     """
 
     conditions: _Conditions
@@ -142,10 +142,10 @@ def newest(
         return [], 0
     conditions = search.conditions | {"id >= ? AND id < ?": (start, before)}
     if (wanted := search.objects) is not None:
-        name = _quoted(search.name) if search.name else None
+        name = f"*{in_any_case(_quoted(search.name))}*" if search.name else None
         named = (search.uid, name, *(f",{kind} {oid} " for kind, oid in wanted))
         has_object = " OR instr(objects, ?)" * len(wanted)
-        conditions[f"caller_id = ? OR instr(details, ?){has_object}"] = named
+        conditions[f"caller_id = ? OR details GLOB ?{has_object}"] = named
     page, stopped_at = _select(call, conditions, "id DESC", search.most)
     matches = [
         (record.time, fields | {"tasks": _handles(record, fields)})
@@ -175,7 +175,16 @@ def _is_sought(record: dict[str, Any], search: Search) -> bool:
     if any((subject["type"], subject["id"]) in search.objects for subject in record["objects"]):
         return True
     names = {record["user"], *(subject.get("name") for subject in _mentioned(record))}
-    return bool(search.name) and search.name in names
+    return bool(search.name) and search.name.lower() in {it.lower() for it in names if it}
+
+
+def in_any_case(text: str) -> str:
+    """Return a GLOB pattern for exactly this text in any case. LIKE would fold only ASCII."""
+    cases = ({it for it in (char, char.lower(), char.upper()) if len(it) == 1} for char in text)
+    return "".join(
+        f"[{''.join(sorted(chars))}]" if len(chars) > 1 or chars & set("*?[") else chars.pop()
+        for chars in cases
+    )
 
 
 def _mentioned(record: dict[str, Any]) -> Iterator[dict[str, Any]]:

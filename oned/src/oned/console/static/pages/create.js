@@ -16,7 +16,7 @@ const uploadIso = () => uploadImage((id) => {
 
 function settings(page, target, tab = "") {
   const done = ({ id }) => page.path === location.hash.slice(2).split("?")[0] && (location.hash = `#/vms/${id}${tab}`);
-  return card("Settings", pageForm(page, target, { done }));
+  return card("Settings", pageForm(page, target, { done, kept: "NAME" }));
 }
 
 function fromIso(page) {

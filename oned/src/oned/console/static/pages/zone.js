@@ -44,7 +44,7 @@ function withNames(entry, attention) {
 /** Return the paragraph for a remedy, with its quoted commands as code. */
 export const advice = (remedy) => remedy && h("p.remedy", inline(remedy.replace(/(^|\s)'(\S.*?)'(?=[\s.,:;)]|$)/g, "$1`$2`")));
 
-const explained = ({ text, remedy }) => h("div", h("p", text), advice(remedy));
+const explained = ({ text, remedy, link: more }) => h("div", h("p", text, more && [" ", link(more.path, more.label)]), advice(remedy));
 
 export const notice = (it) => h("li.callout.info", explained(it));
 

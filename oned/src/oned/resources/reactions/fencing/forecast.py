@@ -188,6 +188,15 @@ def known_outlook(call: Call, vm: Vm) -> Outlook:
     return Outlook(vm.name, known, {}, is_recreated=False)
 
 
+def for_owner(call: Call, vm: Vm, outlook: Outlook) -> Outlook:
+    """Return an outlook with one general reason for all that only an administrator may know."""
+    own = {Cause.POLICY, *known_outlook(call, vm).obstacles}
+    obstacles = {cause: reason for cause, reason in outlook.obstacles.items() if cause in own}
+    if outlook.obstacles and not obstacles:
+        obstacles[Cause.ZONE] = "The zone could not restart it at present. Ask an administrator"
+    return outlook._replace(obstacles=obstacles)
+
+
 def of_new_vm(call: Call, vm: Vm, host: Host, datastore: Datastore) -> Outlook:
     """Return the outlook of a VM that is about to be deployed there, if other hosts have room.
 

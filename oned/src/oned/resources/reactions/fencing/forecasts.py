@@ -14,7 +14,13 @@ from oned.model.pools import objects
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences, findings
 from oned.resources.hosts.model import Host
-from oned.resources.reactions.fencing.forecast import Group, HostFailure, Outlook, known_outlook
+from oned.resources.reactions.fencing.forecast import (
+    Group,
+    HostFailure,
+    Outlook,
+    for_owner,
+    known_outlook,
+)
 from oned.resources.vms.ha import policy
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler.offers import Offers, stored_ids
@@ -205,11 +211,12 @@ def of_server(call: Call) -> Forecasts:
 def for_caller(call: Call, vm: Vm) -> Steps[tuple[Outlook, bool]]:
     """Return what the caller may know of a VM's outlook, and whether that is complete.
 
-    A complete one depends on hosts and on other users' VMs, so only an administrator gets it, and
-    only for a running VM.
+    Only administrators and the owner get a complete one, and only for a running VM. The owner is
+    not told the reasons that concern hosts or other users' VMs.
     """
-    if call.caller.is_admin and vm.lifecycle_state.is_on_host:
+    caller = call.caller
+    if (caller.is_admin or caller.uid == vm.uid) and vm.lifecycle_state.is_on_host:
         if outlook := (yield from of_server(call).of_vm(call, vm)):
-            return outlook, True
+            return (outlook if caller.is_admin else for_owner(call, vm, outlook)), True
         vm = call.load(Vm, vm.oid)  # It may have left its host meanwhile.
     return known_outlook(call, vm), False

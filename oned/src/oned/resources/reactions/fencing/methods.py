@@ -123,7 +123,7 @@ def _describe(oid: int, call: Call) -> Steps[str]:
 def _of_vm(call: Call, oid: int) -> str:
     """Handle ``one.vm.ha``: return as XML what would happen to a VM if its host failed.
 
-    OUTLOOK is empty unless an administrator asks about a running VM.
+    OUTLOOK is empty unless an administrator or the owner asks about a running VM.
     """
     vm = call.load_authorized(Vm, oid, Right.USE, lock=False)
     outlook, is_complete = call.sliced(("ha", oid), lambda call: forecasts.for_caller(call, vm))
