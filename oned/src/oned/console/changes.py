@@ -5,7 +5,7 @@ results contain users' text, unescaped.
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from oned.console.names import kinds
@@ -44,7 +44,7 @@ def _phrases(change: dict[str, Any]) -> Iterator[str]:
     yield from sentences.of_administrator(change)
     for name, sides in change.get("values", {}).items():
         label = _label(name)
-        show = _permissions if name == "permissions" else _text
+        show: Callable[[object], str] = _permissions if name == "permissions" else _text
         if (change["type"], name) == ("acl", "rule"):
             label, show = "allows", _rule
         if "added" in sides or "removed" in sides:

@@ -3,8 +3,9 @@
 Each kind of notice contains a fixed text, its *notice marker*, by which it is found and removed.
 """
 
+from calendar import timegm
 from contextlib import suppress
-from datetime import UTC, datetime
+from email.utils import parsedate
 
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
@@ -13,7 +14,6 @@ from oned.resources.vms.history.events import Event
 from oned.resources.vms.model import Vm
 
 _SEPARATOR = " | "
-_DATE = "%a %b %d %H:%M:%S %Y"
 
 
 def find(vm: Vm, marker: str) -> str:
@@ -41,9 +41,8 @@ def remove_failure(vm: Vm, action: str, before: int) -> None:
     """Remove from ERROR the failure of ``action``, such as "deploy", if it is dated ``before``."""
     for part in vm.template.get("ERROR").split(_SEPARATOR):
         date, is_of_action, _ = part.partition(f": {action.upper()}: ")
-        with suppress(ValueError):  # An owner can write any ERROR.
-            time = datetime.strptime(date, _DATE).replace(tzinfo=UTC).timestamp()
-            if is_of_action and time < before:
+        with suppress(ValueError, OverflowError):  # An owner can write any ERROR.
+            if is_of_action and (time := parsedate(date)) and timegm(time) < before:
                 _replace(vm, part)
 
 
