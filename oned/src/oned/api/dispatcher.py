@@ -59,7 +59,13 @@ class Dispatcher:
             request = await parse.whole(envelope, self._registry)
             if isinstance(request, SystemRequest):  # It has no session, and runs on any server.
                 return self._answering.success(request, self._system.execute(request), started)
-            response = await self._routing.run(request, self._attempt)
+            try:
+                response = await self._attempt(request)
+            except Routing.INTERRUPTIONS as reason:
+                await self._routing.hold(request, reason)
+                response = None
+            if response is None:
+                response = await self._routing.run(request, self._attempt)
         except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 - the root of a call
             caller = request.caller if isinstance(request, Request) else None
             return self._answering.error(request, error, started, caller)

@@ -121,7 +121,7 @@ class Credentials:
     def has_marker(self, text: str) -> bool:
         """Return True if ``text`` contains a marker that this server can decrypt."""
         cipher = self._cipher
-        return cipher is not None and cipher.has_marker(text)
+        return cipher is not None and PREFIX in text and cipher.has_marker(text)
 
     def follow(self, reader: Reader) -> bool:
         """Read whether the zone is protected, and by which key. Return True if that has changed."""
@@ -149,8 +149,12 @@ class Credentials:
 
     def decrypted(self, rows: list[Row]) -> list[Row]:
         """Return the result of a SELECT with its credentials in clear text."""
-        cipher = self._cipher
-        return rows if cipher is None else list(map(cipher.row, rows))
+        if (cipher := self._cipher) is not None:
+            for row in rows:
+                for value in row:
+                    if type(value) is str and STEM in value:  # Most results have no marker.
+                        return list(map(cipher.row, rows))
+        return rows
 
     def decrypting(self, rows: Iterable[Row]) -> Iterable[Row]:
         """Return the rows of a cursor, each of which is decrypted when it is fetched."""
@@ -174,18 +178,26 @@ class Credentials:
         """
         if not self.is_protected:
             return change
-        statements: Iterable[Statement] = change.statements
         if (cipher := self._cipher) is None:
             return change if change.is_replayed else _without_key(change, reader)
-        if not change.is_replayed:
-            statements = [_with_markers(statement, cipher.quoted) for statement in statements]
-        return Change(tuple([_hidden(statement, cipher.encrypt) for statement in statements]))
+        statements = change.statements
+        if not change.is_replayed and _has_prefix(statements):
+            statements = tuple(_with_markers(each, cipher.quoted) for each in statements)
+        return Change(_hidden(statements, cipher.encrypt))
 
 
 def encrypted_with(key: AttributeCipher, change: Change) -> Change:
     """Return a new zone's first ``change`` with its credentials encrypted by ``key``."""
-    encrypt = _Cipher(key.keys).encrypt
-    return Change(tuple(_hidden(statement, encrypt) for statement in change.statements))
+    return Change(_hidden(change.statements, _Cipher(key.keys).encrypt))
+
+
+def _has_prefix(statements: Iterable[Statement]) -> bool:
+    """Return True if a parameter may contain a marker. Few changes have one."""
+    for statement in statements:
+        for value in statement.parameters:
+            if isinstance(value, str) and PREFIX in value:
+                return True
+    return False
 
 
 def _quoted(marker: re.Match[str]) -> str:
@@ -214,11 +226,14 @@ def _target(sql: str) -> tuple[str, tuple[str, ...]] | None:
     return row.table, tuple(re.findall(r"(\w+) ?= ?\?", sql))
 
 
-def _hidden(statement: Statement, hide: stored_secrets.Hide) -> Statement:
-    """Return the statement with ``hide`` applied to each credential in its parameters."""
-    sql, parameters = statement
-    target = _target(sql)
-    return Statement(sql, stored_secrets.hidden(*target, parameters, hide)) if target else statement
+def _hidden(statements: Sequence[Statement], hide: stored_secrets.Hide) -> tuple[Statement, ...]:
+    """Return the statements with ``hide`` applied to each credential in their parameters."""
+    stored = list(statements)
+    for position, (sql, parameters) in enumerate(statements):
+        if target := _target(sql):
+            if (values := stored_secrets.hidden(*target, parameters, hide)) != parameters:
+                stored[position] = Statement(sql, values)
+    return tuple(stored)
 
 
 def _without_key(change: Change, reader: Reader) -> Change:
@@ -240,13 +255,16 @@ def _without_key(change: Change, reader: Reader) -> Change:
     for statement in change.statements:
         if _target(statement.sql) is None:
             statements.append(_with_markers(statement, _quoted))
-        elif (
-            _markers(statement.parameters) - stored or _hidden(statement, lambda _: "") != statement
-        ):
+        elif _markers(statement.parameters) - stored or _has_credential(statement):
             raise KeyMissing(_NO_KEY)
         else:
             statements.append(statement)
     return Change(tuple(statements))
+
+
+def _has_credential(statement: Statement) -> bool:
+    """Return True if the statement stores a credential in clear text."""
+    return _hidden([statement], lambda _secret: "") != (statement,)
 
 
 def _markers(values: Row) -> Counter[str]:

@@ -177,7 +177,7 @@ class Changes:
             Method.internal(decision.__name__, handler), [], SERVER, lambda: SERVER
         )
 
-    async def carry_out(
+    async def carry_out(  # noqa: PLR0912 - a further coroutine would slow every write
         self,
         method: Method,
         arguments: list[Any],
@@ -224,7 +224,10 @@ class Changes:
                 method, arguments, caller, authenticate, request=request, once=once
             )
             if queued.change:
-                await _applied(*queued.change)
+                outcome, ended = queued.change
+                await ended
+                if (failure := outcome.exception()) is not None:
+                    raise copy(failure)  # The future must not keep this call's frames.
                 if queued.unstored:
                     audit.log([queued.unstored])
                 if queued.event:  # The entry already contains the hooks' jobs.
@@ -338,7 +341,8 @@ class Changes:
                 arguments[position] = await templates.parse_long(arguments[position])
                 caller = authenticate()
             for _ in range(ROUNDS_MAX):
-                hot_row = self._hot_row(method, arguments, caller, hold)
+                has_queues = self._pending.has_queues
+                hot_row = self._hot_row(method, arguments, caller, hold) if has_queues else None
                 decision = hot_row or self._decide(
                     method,
                     arguments,
@@ -410,7 +414,7 @@ class Changes:
         Joining that queue first saves a decision that would probably conflict. The result is None
         for the server's own calls, and for a call that has already waited for a row.
         """
-        if not self._pending.has_queues or hold.ticket != NO_TICKET or caller is SERVER:
+        if hold.ticket != NO_TICKET or caller is SERVER:
             return None
         return self._pending.likely_conflict(_conflict_group(method, arguments, caller))
 
@@ -464,7 +468,7 @@ class Changes:
                 once.check(call)
             check_zone(services, method, zone)
             result = method.handler(call, *arguments)
-            call.warn(*templates.notes(arguments))
+            templates.warn(call, arguments)
             check_orders(call, zone.phase)
             answer = services.encode(result)
             size = _checked_size(call, facts)
@@ -527,13 +531,6 @@ class Changes:
             if any(key in touched for key in _OF_FEDERATION):
                 change.add_done_callback(lambda _: self.federation_changed())
         return change, ended
-
-
-async def _applied(outcome: asyncio.Future[None], ended: asyncio.Future[None]) -> None:
-    """Wait until a change's rows are no longer pending. Raise ``ProposalError`` if it failed."""
-    await ended
-    if (failure := outcome.exception()) is not None:
-        raise copy(failure)  # The future must not keep this call's frames.
 
 
 def _checked_size(call: Call, facts: TrackedReader) -> int:

@@ -44,10 +44,14 @@ class Holder[C: HeldCall](ABC):
             try:
                 return await attempt(call)
             except self.INTERRUPTIONS as reason:
-                await self._hold(call, self._judge(call, reason))
+                await self.hold(call, reason)
 
-    async def _hold(self, call: C, failure: Failure) -> None:
-        """Wait until the call is worth another attempt, or raise ``failure``."""
+    async def hold(self, call: C, reason: Exception) -> None:
+        """Wait until an interrupted call is worth another attempt, or raise its ``Failure``.
+
+        A caller may make the first attempt itself, to spare most calls the frame of ``run``.
+        """
+        failure = self._judge(call, reason)
         if failure.kind is FailureKind.UNKNOWN:
             call.lost += 1
             if call.lost > REPEATS_MAX or not self._is_repeatable(call):

@@ -6,6 +6,7 @@ Thousands of attributes take tens of milliseconds, so parsing yields to Raft and
 from typing import Any
 
 from oned.base.errors import TemplateError
+from oned.model.calls.call import Call
 from oned.model.calls.registry import Method
 from oned.model.calls.template_argument import TemplateArgument
 from oned.template import Template
@@ -30,9 +31,10 @@ def parse_short(method: Method, arguments: list[Any]) -> list[int]:
     return long
 
 
-def notes(arguments: list[Any]) -> list[str]:
-    """Return the parser's warnings about the templates."""
-    return [note for it in arguments if isinstance(it, TemplateArgument) for note in it.notes]
+def warn(call: Call, arguments: list[Any]) -> None:
+    """Add the parser's warnings about the templates to the call's reply."""
+    if notes := [note for it in arguments if isinstance(it, TemplateArgument) for note in it.notes]:
+        call.warn(*notes)
 
 
 async def parse_long(text: str) -> TemplateArgument:

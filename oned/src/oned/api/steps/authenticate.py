@@ -66,7 +66,8 @@ class Authentication:
         method = request.method
         tables = Tables.LEADING
         try:
-            services.check_open(method.name)
+            if services.zone.value.is_closed:
+                services.check_open(method.name)
             version = database.table_version(*LOGIN_TABLES)
             known = self._charge_known_user(request, version)
             if not database.leads(is_confirmed=method.linearizable):

@@ -61,7 +61,8 @@ _DOMAIN_PASSWORD = re.compile(
     r"""<graphics\s[^<>]*?\bpasswd=(["'])(?P<secret>(?:(?!\1|\]\]>)[^<])++)(?=\1)"""
 )
 """A console's password in libvirt's XML."""
-_ENCODED_VM = re.compile(r"(?P<secret>PFZNPjxJRD[A-Za-z0-9+/]++=*+)")
+_ENCODED_START = "PFZNPjxJRD"
+_ENCODED_VM = re.compile(rf"(?P<secret>{_ENCODED_START}[A-Za-z0-9+/]++=*+)")
 """A VM's XML in base64: a backup's description, or ``$TEMPLATE`` in a context."""
 _ASSIGNMENT = re.compile(
     r"""(?:\b|(?<=\\[nt]))PASSWD(?:\\*+")?\s*+(?:=\s*+|:\s*+(?=\\*+"))"""
@@ -172,7 +173,9 @@ def _user(body: str, hide: Hide) -> str:
 
 def _copies(text: str, hide: Hide) -> str:
     """Hide the consoles' passwords in libvirt's XML, and in VMs that are encoded in base64."""
-    return _matches(_ENCODED_VM, _matches(_DOMAIN_PASSWORD, text, hide), hide, _encoded)
+    if "passwd=" in text:
+        text = _matches(_DOMAIN_PASSWORD, text, hide)
+    return _matches(_ENCODED_VM, text, hide, _encoded) if _ENCODED_START in text else text
 
 
 def _consoles(body: str, hide: Hide) -> str:
@@ -279,10 +282,11 @@ def hidden(table: str, columns: tuple[str, ...], values: Row, hide: Hide) -> Row
     # A spelling is a pair of fragments, of which only one may show that it has a password.
     if not rules or (table == "vm_spellings" and not _may_have_console(str(values))):
         return values
-    return tuple(
+    stored = [
         rules[column](value, hide) if column in rules and isinstance(value, str) else value
         for column, value in zip(columns, values, strict=True)
-    )
+    ]
+    return tuple(stored)
 
 
 def _without_secrets(table: str, row: Row) -> Row:

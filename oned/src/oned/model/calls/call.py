@@ -6,7 +6,9 @@ tested without a server.
 
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
+
+from msgspec import Struct, structs
 
 from oned.agent.protocol import Query, Result
 from oned.base.clock_offsets import NO_OFFSETS, ClockOffsets
@@ -43,7 +45,7 @@ _REMOVALS = (".delete", "one.vm.recover")
 """The methods that may be given an object which was imported read-only."""
 
 
-class AuditEvent(NamedTuple):
+class AuditEvent(Struct, frozen=True):
     """The caller, method, arguments and error that a change's audit record reports.
 
     Without a ``method``, the record has the call's own method and arguments.
@@ -53,6 +55,10 @@ class AuditEvent(NamedTuple):
     method: Method | None = None
     arguments: Sequence[Any] = ()
     error: str = ""
+
+    def failed(self, error: str) -> AuditEvent:
+        """Return the same event with this ``error``."""
+        return structs.replace(self, error=error)
 
 
 def _unrecorded(_credentials: Hashable = None) -> None:

@@ -132,10 +132,11 @@ class Draft:
     def commit_in_steps(self) -> Steps[None]:
         """Set the call's change to the draft's statements, and yield while rendering them."""
         yield from self._write_objects()
-        statements = []
+        statements: list[Statement] = []
         for write in self._changed():
+            if statements:  # Most changes have one row, and need no pause.
+                yield QUERY // 4
             statements.append(write.statement())
-            yield QUERY // 4
         self._commit(*statements, *self._counters())
 
     def _commit(self, *statements: Statement) -> None:

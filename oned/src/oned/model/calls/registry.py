@@ -163,7 +163,9 @@ class Method:
         bound = []
         for position, parameter in enumerate(self.parameters):
             if position < len(values):
-                bound.append(_typed(parameter, position + 1, values[position]))
+                value = values[position]
+                is_int = type(value) is int and parameter.type is Type.INT
+                bound.append(value if is_int else _typed(parameter, position + 1, value))
             elif parameter.is_required:
                 raise Fault(
                     FaultCode.TYPE,

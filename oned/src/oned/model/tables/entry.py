@@ -8,7 +8,6 @@ are portable between the databases that we support.
 import re
 from collections.abc import Generator
 from contextlib import suppress
-from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 import msgspec
@@ -44,8 +43,7 @@ class Statement(NamedTuple):
     parameters: tuple[Value, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Change:
+class Change(msgspec.Struct, frozen=True):
     """The statements of one call, applied in one transaction or not at all.
 
     Attributes:

@@ -7,7 +7,9 @@ between reads and writes are detected. Methods that return a ``Statement`` do no
 # ruff: noqa: S608  # names of tables and columns are constants
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple, cast
+from typing import Any, cast
+
+from msgspec import Struct
 
 from oned.base.constants import FLOOR
 from oned.model.tables import rows
@@ -165,7 +167,7 @@ UNREAD: Row = ()
 """``Write.before`` of a row that the decision did not read, so as not to wait for it."""
 
 
-class Write(NamedTuple):
+class Write(Struct, frozen=True):
     """The change of one row. ``before`` is None for a new row, and ``after`` for a deleted one."""
 
     table: Layout

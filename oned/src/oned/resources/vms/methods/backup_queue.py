@@ -91,9 +91,7 @@ def visit(call: Call, oid: int) -> None:
             with Draft(call) as draft:
                 _start(draft, draft.edit(Vm, oid), backup)
         except Failure as failure:
-            call.audit_event = call.audit_event and call.audit_event._replace(
-                error=failure.code.name
-            )
+            call.audit_event = call.audit_event and call.audit_event.failed(failure.code.name)
             with Draft(call) as draft:
                 rows.end(draft, backup, failure.text)
                 if vm:

@@ -67,9 +67,8 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
         event = AuditEvent(SERVER, methods.get(name), arguments)
         try:
             uid = vm.uid if action.uid == OWNER else action.uid
-            event = event._replace(
-                caller=replace(callers.caller(call, uid, action.egid), via="schedule")
-            )
+            caller = replace(callers.caller(call, uid, action.egid), via="schedule")
+            event = AuditEvent(caller, event.method, arguments)
             started = _start(call, event, vm, action)
         except (Failure, TemplateError) as refusal:
             code = refusal.code if isinstance(refusal, Failure) else Code.INTERNAL
@@ -81,7 +80,7 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
                 draft.put(SCHEDULES, action._replace(message=dated(str(refusal), call.now)))
                 line = f"{action.title} will be retried: {refusal}"
                 transitions.log(draft, vm, "W", line, refused.requested_by(call))
-                call.audit_event = event._replace(error=code.name)
+                call.audit_event = event.failed(code.name)
         else:
             call.audit_event = event
             draft.put(SCHEDULES, recurrence.after_run(action, times[action.id]))
