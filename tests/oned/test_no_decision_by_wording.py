@@ -45,6 +45,7 @@ ALLOWED = {
         "resources/vms/guest/halts.py": (1, "see MARKERS"),
         "resources/vms/history/notices.py": (2, "see MARKERS"),
         "console/forms/exposure.py": (2, "it recognizes a phrase that it has built itself"),
+        "console/forms/gateways.py": (1, "the phrase is a code"),
         "resources/vms/methods/due_actions.py": (1, "it avoids repeating a text"),
         "resources/vms/operations/adopt.py": (1, "see MARKERS"),
         "resources/vms/operations/restart.py": (1, "QEMU's errors have only their text"),
