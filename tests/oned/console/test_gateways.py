@@ -85,8 +85,8 @@ async def test_forwards_are_added_shown_and_removed(alice, backend):
 
 
 async def test_the_right_to_use_a_network_or_vm_shows_no_forward(alice, backend, one):
-    await submit(alice, "vrouter-forward", 0, **WEB)
     await one("vrouter.chown", 0, 0, 0)
+    await one("vrouter.addforward", 0, "VM_ID=0 PUBLIC_PORT=8080 PORT=80")
     assert await shown(alice, "gateway", backend) == {"exists": True}
     of_own_vm = await shown(alice, "vm-forwards", 0)
     assert ([it["may_remove"] for it in of_own_vm["rows"]], of_own_vm["gateways"]) == ([True], [])

@@ -6,12 +6,11 @@ that it lacks. Between rounds nothing runs: a change of a row, or a report with 
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import batched, count
-from urllib.parse import urlsplit
 
 import structlog
 
@@ -27,7 +26,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.slices import Paced, Steps
 from oned.model.tables.orders import Target
 from oned.model.tables.row_changes import RowChange
-from oned.model.zones import Zone, peer_endpoint
+from oned.model.zones import Zone
 from oned.net import resolver
 from oned.resources.hosts import fences, outlines
 from oned.resources.hosts.gateway_placements import PLACEMENTS, Placement, Role
@@ -40,7 +39,7 @@ from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, RETIRED
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.model import Vm
 from oned.resources.vms.network import nics
-from oned.resources.vrouters.gateways import placing, wanted
+from oned.resources.vrouters.gateways import name_servers, placing, wanted
 from oned.resources.vrouters.gateways.placing import Removal
 from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import pause
@@ -344,7 +343,8 @@ class GatewayHosts:
                 self._protected = unchanged = list[str]()
                 try:
                     call = self._changes.read(lambda current_call: current_call)
-                    servers = [it for name in _server_names(call) for it in await _resolved(name)]
+                    names = name_servers.zone_servers(call)
+                    servers = [it for name in names for it in await _resolved(name)]
                     networks = await self._paced(wanted.protected(call, servers))
                 finally:
                     if self._protected is unchanged:
@@ -398,17 +398,6 @@ def _sources(call: Call, oid: int) -> wanted.Sources | None:
     """Return the networks that a gateway is built from, or None if it is deleted."""
     router = call.peek(VirtualRouter, oid)
     return wanted.sources(call, router) if router else None
-
-
-def _server_names(call: Call) -> Iterator[str]:
-    """Yield the names or addresses of the zone's servers, and its floating IPs."""
-    for server in call.view(Zone, call.zone_id).servers.values():
-        for url in (server["ENDPOINT"], f"//{peer_endpoint(server)}"):
-            yield urlsplit(url).hostname or ""
-    hook = call.config.leader_hook
-    for word in hook.arguments.split() if hook else ():
-        if resolver.is_address(address := word.partition("/")[0]):
-            yield address
 
 
 async def _resolved(name: str) -> tuple[str, ...]:

@@ -104,6 +104,20 @@ async def test_the_mtu_is_what_the_bridge_can_carry(bench):
     assert bench.host.gateways["1"][1]["outside"]["mtu"] == 1400
 
 
+async def test_a_new_mtu_reaches_uplink_bridge_port_and_dhcp_without_a_rebuild(bench):
+    await bench.keep(wanted(1))
+    since = bench.host.gateways["1"][0]
+    for version, mtu in enumerate((1400, 1500), start=5):
+        changed = wanted(1, str(mtu))
+        changed["inside"]["mtu"] = mtu
+        changed["inside"]["link"].update(mtu=mtu, version=version)
+        await bench.keep(changed)
+        links = bench.host.interfaces()
+        assert {links[it].mtu for it in ("eth1.1", "onebr1", "onegw1i")} == {mtu}
+        started, applied = bench.host.gateways["1"]
+        assert (started, applied["inside"]["mtu"]) == (since, mtu)
+
+
 async def test_a_late_query_and_an_old_leader_change_nothing(bench):
     await bench.agent.ask(query(5, [wanted(1)]))
     assert await bench.agent.ask(query(4, [])) == {"outcome": "cancelled"}

@@ -5,7 +5,7 @@ from oned.model.calls.slices import at_once
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vrouters.gateways import wanted
 from tests.oned.resources.support import scheduling_zone
-from tests.oned.resources.support.decisions import ALICE
+from tests.oned.resources.support.decisions import ALICE, METHODS, new_call
 from tests.oned.resources.support.scheduling_zone import parse
 
 PUBLIC = """
@@ -32,6 +32,13 @@ class Zone(scheduling_zone.Zone):
 
     def forward(self, text, caller=ALICE):
         return self.call("vrouter.addforward", 0, parse(text), caller=caller)
+
+    def warned(self, method, *arguments, by=ALICE):
+        """Make a call, and return its warnings as one text."""
+        call = new_call(self.known, by, f"one.{method}")
+        METHODS.get(f"one.{method}").handler(call, *arguments)
+        self.known.write(call.changes)
+        return "\n".join(call.warnings)
 
     def forwards(self, tag="ID"):
         return self.shown("vrouter", 0, f"GATEWAY/FORWARDS/FORWARD/{tag}")

@@ -209,7 +209,8 @@ class AddForward(Form):
             return warning
         return (
             "The VM's security groups drop this port. Add a security group that allows it, and"
-            " attach that with “Add group” under the VM's Hardware"
+            " attach that with “Add group” under the VM's Hardware. If it replaces default, add"
+            " default again, which lets in SSH and your other VMs"
         )
 
     def call(self) -> ApiCall:

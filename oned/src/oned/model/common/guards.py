@@ -241,7 +241,7 @@ GENERATED: Mapping[ObjectType, tuple[str, ...]] = {
     ObjectType.GROUP: ("ADOPTED",),
     ObjectType.ZONE: ("ENDPOINT",),
     ObjectType.VROUTER: ("TEMPLATE_ID",),
-    ObjectType.NET: (former_defaults.ATTRIBUTE,),
+    ObjectType.NET: (former_defaults.ATTRIBUTE, "FORMER_GATEWAY_IP"),
     ObjectType.SECGROUP: (former_defaults.ATTRIBUTE,),
     ObjectType.IMAGE: (
         *("SAVED_VM_ID", "SAVED_DISK_ID", "SAVED_IMAGE_ID", "FROM_BACKUP_DS"),

@@ -50,6 +50,14 @@ class _OfNetwork(types.Type[str]):
         raise types.BadValue("set on the whole network")
 
 
+class _GuestMtu(types.Integer):
+    """An MTU that IPv4 allows, or 0 for the default."""
+
+    def parse(self, text: str) -> int:
+        """Parse 0 or an integer within the bounds, or raise ``BadValue``."""
+        return 0 if types.Integer().read(text, None) == 0 else super().parse(text)
+
+
 class _Routes(types.Type[str]):
     """Static routes of a guest, as its context scripts read them."""
 
@@ -103,7 +111,7 @@ _GUEST: dict[str, types.Type[Any]] = {
     "PREFIX_LENGTH": types.Integer(0, 128),
     "DNS": types.ListOf(types.IP, " ", most=32),
     "SEARCH_DOMAIN": types.ListOf(types.Pattern(r"~?[\w.-]{1,253}", "a domain"), " ", most=64),
-    "GUEST_MTU": types.Integer(0, 65535),
+    "GUEST_MTU": _GuestMtu(68, 65535),
     "METRIC": types.Integer(0, 2**32 - 1),
     "IP6_METRIC": types.Integer(0, 2**32 - 1),
     "METHOD": types.Choice("static", "dhcp", "skip"),
@@ -173,6 +181,8 @@ NO_OUTSIDE = "NONE"
 GATEWAY_SETTINGS = "GATEWAY_SETTINGS"
 """What a network's gateway tells guests. It has its own vector, since Terraform reads GATEWAY, DNS
 and the others back, and would remove them in every run."""
+FORMER_GATEWAY_IP = "FORMER_GATEWAY_IP"
+"""The address of a network's deleted gateway. Guests still use it, so the next gateway gets it."""
 
 ADDRESS_COST = "ADDRESS_COST"
 """The hourly price of a lease."""
@@ -183,6 +193,7 @@ NETWORK = Schema(
         **drivers.IN_NETWORK,
         EXPLICIT_ACCESS: types.BOOLEAN.lenient("YES"),
         GATEWAY_TO: types.TEXT,
+        FORMER_GATEWAY_IP: types.IP4,
         ADDRESS_COST: types.Number(),
     },
     guarded=(*_GUARDED, *drivers.SWITCHES),

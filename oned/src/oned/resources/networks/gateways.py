@@ -5,21 +5,30 @@ from collections.abc import Iterator, Mapping
 
 from oned.model.common import checks
 from oned.resources.networks import ipv6
+from oned.resources.networks.attributes import FORMER_GATEWAY_IP
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import IP_KEYS, Lease, Range
 from oned.template import types
 
-_NAMES = ("GATEWAY", "GATEWAY6")
+_NAMES = ("GATEWAY", "GATEWAY6", FORMER_GATEWAY_IP)
 
 
 class Gateways:
     """The gateways that a network or any of its ranges names, and those of one NIC."""
 
-    def __init__(self, network: Network, nic: Mapping[str, str] | None = None) -> None:
-        """Collect GATEWAY and GATEWAY6 from the network, its ranges and ``nic``."""
-        parts: list[checks.Values] = [network.template, nic or {}]
-        parts += [each.attributes for each in network.ranges]
-        texts = {text for part in parts for name in _NAMES if (text := part.get(name, ""))}
+    def __init__(
+        self, network: Network, nic: Mapping[str, str] | None = None, *, only_former: bool = False
+    ) -> None:
+        """Collect the gateways from the network, its ranges and ``nic``.
+
+        With ``only_former``, just the address that is kept for the network's next gateway.
+        """
+        if only_former:
+            texts = {*network.template.pick([FORMER_GATEWAY_IP]).values()}
+        else:
+            parts: list[checks.Values] = [network.template, nic or {}]
+            parts += [each.attributes for each in network.ranges]
+            texts = {text for part in parts for name in _NAMES if (text := part.get(name, ""))}
         addresses = [address for text in texts if (address := types.IP.read(text, None))]
         self._ip = sorted(int(it) for it in addresses if it.version == types.IP4.version)
         self._ip6 = sorted(int(it) for it in addresses if it.version == types.IP6.version)

@@ -12,9 +12,10 @@ from dataclasses import dataclass, field
 
 from oned.model import comparison
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Failure, internal_error
+from oned.model.calls.failures import Code, Failure, internal_error
 from oned.model.pools import markup, objects
 from oned.resources.networks import ranges, restore_guard, shared_leases
+from oned.resources.networks.attributes import FORMER_GATEWAY_IP
 from oned.resources.networks.gateways import Gateways
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
@@ -31,12 +32,17 @@ PROBES_MAX = 2048
 """Lookups in one call. Only overlapping ranges with interleaved leases need more than a few."""
 
 
+class NoLease(Failure):
+    """The address that a NIC asks for is not free, or its network is full."""
+
+
 def take(
     draft: Draft, network: Network, holder: int, nic: Mapping[str, str], *, is_router: bool = False
 ) -> Lease:
     """Lease the address that a NIC asks for, or else the next free address.
 
-    A gateway's address comes after all others, unless the NIC is a virtual router's.
+    A gateway's address comes after all others, unless the NIC is a virtual router's. That of the
+    network's former gateway goes only to a router that asks for it.
 
     Raises:
         Failure: the address is malformed, no such address is free, a limit on leases or on the
@@ -46,24 +52,33 @@ def take(
     if not any(each.has_slaac for each in network.ranges):  # these items are ignored then
         nic = {key: value for key, value in nic.items() if key not in ranges.SLAAC}
     search = _Search.of(draft, network)
+    kept = Gateways(network, only_former=True)
     if ranges.names_address(nic):
-        lease = search.take_any(ranges.matching(network.ranges, nic), holder)
+        among = ranges.matching(network.ranges, nic)
+        if kept and not is_router and any(it.offset in kept.indexes(it.range) for it in among):
+            raise internal_error(
+                f"{network.template.get(FORMER_GATEWAY_IP)} is kept for the next gateway of the"
+                f" network “{network.name}”, since guests may still use it as their router. To free"
+                f' it, set {FORMER_GATEWAY_IP} = "" in the network',
+                attribute=next(key for key in ranges.ADDRESSES if nic.get(key)),
+            )
+        lease = search.take_any(among, holder)
     else:
         gateways = None if is_router else Gateways(network, nic)
-        lease = (gateways and search.take_next(holder, gateways)) or search.take_next(holder)
+        lease = (gateways and search.take_next(holder, gateways)) or search.take_next(holder, kept)
     if lease is None:
         raise _no_lease(network, nic)
     return lease
 
 
-def _no_lease(network: Network, nic: Mapping[str, str]) -> Failure:
+def _no_lease(network: Network, nic: Mapping[str, str]) -> NoLease:
     """Return the failure for a NIC whose address is unavailable, or whose network is full."""
     text = f"Cannot get IP/MAC lease from virtual network {network.oid}."
     if asked := next((key for key in ranges.ADDRESSES if nic.get(key)), ""):
         reason = f"This address is in use, or not part of the network “{network.name}”"
-        return internal_error(text, attribute=asked, reason=reason)
+        return NoLease(Code.INTERNAL, text, attribute=asked, reason=reason)
     reason = f"The network “{network.name}” has no free address"
-    return internal_error(text, attribute="NETWORK_ID", reason=reason)
+    return NoLease(Code.INTERNAL, text, attribute="NETWORK_ID", reason=reason)
 
 
 def release(draft: Draft, holder: int, nic: Mapping[str, str]) -> None:
@@ -150,13 +165,13 @@ def _check_count(draft: Draft, network: Network, added: int = 1) -> None:
 class _Spent:
     """The work of all searches in a draft.
 
-    ``filled`` has the ranges that they found full, each with whether it left gateways out.
+    ``filled`` has the ranges that they found full, each with how many gateways it left out.
     """
 
     ranges: int = 0
     attributes: int = 0
     probes: int = 0
-    filled: dict[int, set[tuple[int, bool]]] = field(default_factory=dict)
+    filled: dict[int, set[tuple[int, int]]] = field(default_factory=dict)
 
     @classmethod
     def of(cls, draft: Draft) -> _Spent:
@@ -212,7 +227,7 @@ class _Search:
             if part.is_shared or part.is_draining:
                 continue
             skipped = avoided.indexes(part) if avoided else set()
-            if (part.id, False) in filled or (part.id, bool(skipped)) in filled:
+            if (part.id, 0) in filled or (part.id, len(skipped)) in filled:
                 continue
             cursor = (editor := self._editor(part)).cursor()
             for start, end in ((cursor, part.capacity), (0, min(cursor, part.capacity))):
@@ -220,7 +235,7 @@ class _Search:
                     editor.take(index, holder)
                     editor.move_cursor((index + 1) % part.capacity)
                     return Lease(part, index)
-            filled.add((part.id, bool(skipped)))
+            filled.add((part.id, len(skipped)))
         return None
 
     def find_block(self, within: Range, window: range, size: int) -> int | None:

@@ -91,6 +91,7 @@ def _create(draft: Draft, parent: Network, name: str) -> Network:
     """Insert and return an empty reservation, with its parent's settings and clusters."""
     new = Network(name=name, template=parent.template.copy(), parent_id=parent.oid)
     new.template.remove(attributes.ADDRESS_COST)  # The reservation itself is billed for them.
+    new.template.remove(attributes.FORMER_GATEWAY_IP)
     draft.insert(draft.call.own(new))
     draft.put(RESERVATIONS, Reservation(new.oid, parent.oid), is_new=True)
     links.inherit(new, parent)
@@ -143,10 +144,11 @@ def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tupl
             raise action_error("The addresses of a SHARED range cannot be reserved")
         among = [named_range]
     if not ranges.names_address(wanted):
-        whole = [(part, range(part.capacity)) for part in among]
         gateways = Gateways(parent)
         clear = [(part, span) for part in among for span in gateways.between(part)]
-        return clear + [it for it in whole if gateways.indexes(it[0])]
+        kept = Gateways(parent, only_former=True)
+        others = [part for part in among if gateways.indexes(part)]
+        return clear + [(part, span) for part in others for span in kept.between(part)]
     if "AR_ID" not in wanted:
         raise action_error(
             "AR_ID must be specified for IP/MAC based reservations", attribute="AR_ID"

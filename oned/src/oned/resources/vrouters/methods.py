@@ -29,7 +29,7 @@ from oned.model.pools.objects import NO_OID
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.hosts.gateway_placements import PLACEMENTS
-from oned.resources.networks import lease_holders
+from oned.resources.networks import lease_holders, router_ports
 from oned.resources.networks.attributes import GATEWAY_SETTINGS, GATEWAY_TO
 from oned.resources.networks.model import DEFINED, Network
 from oned.resources.networks.router_ports import PORTS
@@ -45,7 +45,7 @@ from oned.resources.vms.operations.delete import Delete
 from oned.resources.vms.operations.nic_attach import AttachNic
 from oned.resources.vms.operations.nic_detach import DetachNic
 from oned.resources.vms.operations.terminate import Terminate
-from oned.resources.vrouters.gateways import forwards, views
+from oned.resources.vrouters.gateways import forwards, name_servers, views
 from oned.resources.vrouters.gateways import lifecycle as gateways
 from oned.template import Template
 from oned.template.attributes import NAMES_MAX
@@ -134,6 +134,12 @@ def _users_of(call: Call, network: Network) -> list[int]:
     return sorted((connected - own).intersection(_LEASING.find(call, network)))
 
 
+def _connected_to(call: Call, network: Network) -> set[int]:
+    """Return the routers with a NIC in a network, except for its gateway, which goes with it."""
+    own = {it.oid for it in GATEWAYS.find(call.reader, network_id=network.oid)}
+    return router_ports.routers(call, network.oid) - own
+
+
 RESOURCE: Resource[VirtualRouter] = Resource(
     noun="vrouter",
     model=VirtualRouter,
@@ -157,6 +163,9 @@ weak_references.declare(
     "vrouter",
     ById(ObjectType.TEMPLATE, "TEMPLATE/TEMPLATE_ID"),
     *weak_references.OF_NICS,
+    instead=[
+        dependents.Dependency(VirtualRouter, ObjectType.NET, _connected_to, is_one_sided=True)
+    ],
 )
 dependents.declare(
     replace(_LEASING, find=_users_of),
@@ -179,12 +188,16 @@ def _follow_network(draft: Draft, network: Network) -> None:
     A network without address ranges gets its gateway with the first one.
     """
     call = draft.call
-    if network.is_reservation:
-        return
-    network.template.remove(GATEWAY_SETTINGS)
     asked = network.template.get(GATEWAY_TO)
     former = None if draft.is_new(Network, network.oid) else call.view(Network, network.oid)
     is_changed = asked != (former.template.get(GATEWAY_TO) if former else "")
+    if former:
+        name_servers.warn_of_outside(call, network, former)
+    if network.is_reservation:
+        if former and asked and is_changed:
+            raise action_error(gateways.NOT_FOR_RESERVATIONS, attribute=GATEWAY_TO)
+        return
+    network.template.remove(GATEWAY_SETTINGS)
     if former and (router := gateways.of_network(draft, network)):
         if is_changed and not asked:
             call.authorize(needs(Right.MANAGE, router, _KIND))
@@ -204,6 +217,9 @@ def _delete_with_network(draft: Draft, network: Network) -> None:
     if router := gateways.of_network(draft, network):
         if router.lock and router.lock.blocks(Right.MANAGE):
             raise action_error(f"Cannot delete virtual network. Its gateway {router.oid} is locked")
+        outside = gateways.sides(router)[1]
+        address = f", and gives up {outside['VROUTER_IP']}" if outside else ""
+        draft.call.warn(f"Its gateway, virtual router {router.oid}, is deleted too{address}")
         gateways.forget(draft, router)
         verbs.remove(draft, RESOURCE, router)
 
@@ -214,6 +230,7 @@ def _give_with_network(draft: Draft, network: Network) -> None:
     if router := gateways.of_network(draft, network):
         former = draft.call.view(Network, network.oid)
         if (router.uid, router.gid) == (former.uid, former.gid):
+            forwards.end_before_chown(draft, router, network.uid)
             ownership.set_owner(draft, RESOURCE, router.oid, network.uid, network.gid)
 
 
@@ -294,7 +311,8 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
     new = given.accept()
     if not (is_gateway := gateways.is_requested(new)):
         call.authorize(create(_KIND))
-    verbs.check_free_name(call, RESOURCE, name := new.get("NAME"))
+    if (name := new.get("NAME")) or not is_gateway:
+        verbs.check_free_name(call, RESOURCE, name)
     checks.accept(SCHEMA, new)
     new.remove("NAME")
     with Draft(call) as draft:
@@ -462,6 +480,11 @@ def _chown(call: Call, oid: int, uid: int, gid: int) -> Steps[None]:
         """Give one VM the router's new owner and group."""
         ownership.set_owner(draft, allocation.RESOURCE, vm.oid, uid, gid)
 
-    router = ownership.set_owner(draft := Draft(call), RESOURCE, oid, uid, gid)
+    draft = Draft(call)
+    if gateways.is_gateway(call, oid):
+        forwards.end_before_chown(
+            draft, call.load_authorized(VirtualRouter, oid, Right.MANAGE), uid
+        )
+    router = ownership.set_owner(draft, RESOURCE, oid, uid, gid)
     yield from long_changes.for_each(call, Vm, router.vms, hand_over)
     yield from draft.commit_in_steps()

@@ -71,7 +71,7 @@ def _gateway(given: Given) -> str:
     if "--public-ip" in given and "--public" not in given:
         raise ValueError("--public-ip needs --public.")
     return template_text(
-        ("NAME", given.get("--name") or f"gateway-{given['--gateway']}"),
+        *attributes(given, NAME="--name").items(),
         ("TYPE", "GATEWAY"),
         ("NIC", attributes(given, NETWORK_ID="--gateway")),
         ("NIC", attributes(given, NETWORK_ID="--public", IP="--public-ip")),

@@ -89,6 +89,7 @@ def toggled(call: Call, nic: Items, oid: int, *, attaches: bool) -> dict[str, st
     """Return the items that change when the group ``oid`` is attached to a NIC, or detached.
 
     The first own group replaces an implied ``default``, which returns when the last one leaves.
+    Attaching an implied ``default`` makes it an own group, so that it stays.
     Detaching an inherited group ends the following, and having the network's groups again resumes
     it. Returns None if the NIC already has the group, or lacks the one to detach.
     """
@@ -96,6 +97,8 @@ def toggled(call: Call, nic: Items, oid: int, *, attaches: bool) -> dict[str, st
     own = own_ids(nic)
     network = network_of(call, nic)
     offered = _inherited(call, network, nic, set()) if network else ids
+    if attaches and oid == DEFAULT and is_replaceable(call, nic):
+        return {OWN: _text({DEFAULT})}
     if attaches == (oid in ids):
         # OpenNebula's clients replace default in two calls: they attach a group, and detach it.
         is_replaced = own and not attaches and oid == DEFAULT and oid in offered
@@ -109,6 +112,14 @@ def toggled(call: Call, nic: Items, oid: int, *, attaches: bool) -> dict[str, st
         ids ^= {oid}
         own = set() if ids == offered else None
     return dict.fromkeys((INHERITED, OWN), "") | _items(call, ids, own, offered)
+
+
+def is_replaceable(call: Call, nic: Items) -> bool:
+    """Return True if a NIC has only an implied ``default``, which its first own group replaces."""
+    network = network_of(call, nic)
+    if network is None or own_ids(nic) != set() or DEFAULT not in filtering.group_ids(nic):
+        return False
+    return DEFAULT not in _inherited(call, network, nic, {DEFAULT})
 
 
 def follow(call: Call, vm: Vm, network: Network) -> dict[str, list[Vector]]:

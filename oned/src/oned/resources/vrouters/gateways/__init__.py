@@ -6,6 +6,8 @@ forwards, and in ``oned.resources.hosts.gateway_placements``, because a flush wa
 
 - ``lifecycle``: creates and deletes a gateway, also with its network. Begin here.
 - ``subnets``: derives masks, the MTU and the settings of guests, and validates them.
+- ``name_servers``: validates DNS.
+- ``refusals``: says why an address is not free.
 - ``forwards``: the methods that forward ports and addresses.
 - ``placing``: chooses hosts, and stores what they confirm.
 - ``wanted``: builds what a host is sent.

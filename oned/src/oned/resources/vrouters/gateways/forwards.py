@@ -22,8 +22,8 @@ from oned.resources.vm_sets.vrouters import gateway_differences, gateway_rows
 from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, WHOLE, Forward
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.model import Vm
-from oned.resources.vms.network import nics
-from oned.resources.vrouters.gateways import lifecycle, subnets
+from oned.resources.vms.network import nic_groups, nics
+from oned.resources.vrouters.gateways import lifecycle, refusals, subnets
 from oned.template import Vector, types
 from oned.template.schema import Schema
 
@@ -209,7 +209,7 @@ def _leased(draft: Draft, router: VirtualRouter, forward: Forward, address: str)
     tenancy.authorize_lease(draft.call, public)
     gateway_rows.revive(draft, router.oid, public.oid, address)
     holder = holders.of(ObjectType.VROUTER, router.oid)
-    with checks.about("PUBLIC_IP"):
+    with checks.about("PUBLIC_IP"), refusals.explained(draft, public, address):
         lease = leases.take(draft, public, holder, checks.given({"IP": address}))
         subnets.check_public(public, lease)
         if subnets.segment(public, lease.range.id) != subnets.segment(public, forward.range_id):
@@ -224,26 +224,38 @@ def _leased(draft: Draft, router: VirtualRouter, forward: Forward, address: str)
 
 
 def _warn_if_closed(call: Call, vm: Vm, nic: Items, forward: Forward) -> None:
-    """Tell the caller if no security group of the NIC lets a forward's first port in."""
+    """Tell the caller unless the NIC's security groups let a forward's ports in.
+
+    The advised commands open just those ports, and close nothing, not even for a moment.
+    """
     carrier = next(
         (it for it in vm.spec.vectors("NIC") if it["NIC_ID"] == nic.get("PARENT_ID")), nic
     )
     if forward.protocol == WHOLE or not filtering.is_filtered(carrier):
         return
-    port = forward.target_port
-    for group in SecurityGroup.load_all(call.reader, filtering.group_ids(carrier)):
-        for rule in () if group.read_only else rules.read_all(group.template):
-            is_covered = not rule["spans"] or any(a <= port <= b for a, b in rule["spans"])
-            if rule["is_inbound"] and rule["protocol"] in ("ALL", forward.protocol) and is_covered:
-                return
-    last = port + forward.last_port - forward.first_port
-    span = f"{port}:{last}" if last > port else port
-    name = f"{forward.protocol.lower()}-{span}".replace(":", "-")
+    first = forward.target_port
+    last = first + forward.last_port - forward.first_port
+    spans = (
+        span
+        for group in SecurityGroup.load_all(call.reader, filtering.group_ids(carrier))
+        for rule in (() if group.read_only else rules.read_all(group.template))
+        if rule["is_inbound"] and rule["protocol"] in ("ALL", forward.protocol)
+        for span in rule["spans"] or [[1, _PORT_MAX]]
+    )
+    closed = first
+    for start, end in sorted(spans):
+        if start <= closed <= end:
+            closed = end + 1
+    if closed > last:
+        return
+    ports = PORTS.format(range(first, last + 1))
+    name = f"{forward.protocol.lower()}-{ports.replace(':', '-')}-forward-{forward.id}"
+    rule = f"RULE=[RULE_TYPE=INBOUND, PROTOCOL={forward.protocol}, RANGE={ports}]"
+    attached = [filtering.DEFAULT, name] if nic_groups.is_replaceable(call, carrier) else [name]
+    commands = " && ".join(f"onevm sg-attach {vm.oid} {carrier['NIC_ID']} {it}" for it in attached)
     call.warn(
-        f"The security groups of VM {vm.oid} drop {forward.protocol} port {port}. {TO_OPEN} echo"
-        f" 'NAME={name} ALLOW_OWN_GROUP=YES RULE=[RULE_TYPE=OUTBOUND, PROTOCOL=ALL]"
-        f" RULE=[RULE_TYPE=INBOUND, PROTOCOL={forward.protocol}, RANGE={span}]' | onesecgroup"
-        f" create && onevm sg-attach {vm.oid} {carrier['NIC_ID']} {name}"
+        f"The security groups of VM {vm.oid} drop {forward.protocol} port {closed}. {TO_OPEN} echo"
+        f" 'NAME={name} {rule}' | onesecgroup create && {commands}"
     )
 
 
@@ -265,6 +277,23 @@ def remove(call: Call, oid: int, forward_id: int) -> int:
     return oid
 
 
+def end_before_chown(draft: Draft, router: VirtualRouter, uid: int) -> None:
+    """End the forwards of a gateway that is about to go to user ``uid``, except to its VMs.
+
+    This is no ``CHOWNED`` reaction, because a transfer of all that a user owns moves the VMs last.
+    """
+    if uid >= 0 and uid != router.uid:
+        for forward in draft.find(FORWARDS, router_id=router.oid):
+            if draft.call.view(Vm, forward.vm).uid != uid:
+                _end(draft, forward)
+
+
+def _end(draft: Draft, forward: Forward) -> None:
+    """End a forward whose VM and gateway get different owners, and tell the caller."""
+    gateway_rows.end_forward(draft, forward)
+    draft.call.warn(f"Forward {forward.id} from {forward.address} has ended")
+
+
 @CHOWNED.of(Vm)
 def _end_for_new_owner(draft: Draft, vm: Vm) -> None:
     """End the forwards to a VM that has gone to another user, unless that one owns the gateway."""
@@ -272,5 +301,4 @@ def _end_for_new_owner(draft: Draft, vm: Vm) -> None:
     if forwards and draft.call.view(Vm, vm.oid).uid != vm.uid:
         for forward in forwards:
             if draft.edit(VirtualRouter, forward.router_id).uid != vm.uid:
-                gateway_rows.end_forward(draft, forward)
-                draft.call.warn(f"Forward {forward.id} from {forward.address} has ended")
+                _end(draft, forward)

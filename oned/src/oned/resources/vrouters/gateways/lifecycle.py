@@ -1,9 +1,11 @@
 """Creates and deletes gateways, and keeps each in step with its network.
 
-A network's GATEWAY_TO asks for a gateway: it names the public network, or is NONE.
+A network's GATEWAY_TO asks for a gateway: it names the public network, or is NONE. A network
+with a gateway always has that attribute, however the gateway was created.
 """
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 from oned.model import comparison
 from oned.model.access.acl import ObjectType
@@ -14,17 +16,23 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, referenced, unauthorized
 from oned.model.common import checks, references, usage
 from oned.model.pools import objects
+from oned.model.pools.names import NAME_LENGTH_MAX
 from oned.model.tables import rows
 from oned.model.tables.levels import Level
 from oned.resources.hosts.gateway_placements import PLACEMENTS
 from oned.resources.networks import holders, leases, links, ranges, tenancy, updates, vlan_ids
-from oned.resources.networks.attributes import GATEWAY_SETTINGS, GATEWAY_TO, NO_OUTSIDE
+from oned.resources.networks.attributes import (
+    FORMER_GATEWAY_IP,
+    GATEWAY_SETTINGS,
+    GATEWAY_TO,
+    NO_OUTSIDE,
+)
 from oned.resources.networks.model import Network
 from oned.resources.networks.router_ports import PORTS
 from oned.resources.vm_sets.vrouters import gateway_differences, gateway_rows, interfaces
 from oned.resources.vm_sets.vrouters.gateway_rows import FORWARDS, GATEWAYS, Gateway
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
-from oned.resources.vrouters.gateways import subnets
+from oned.resources.vrouters.gateways import name_servers, refusals, subnets
 from oned.template import Template, Vector, types
 
 Items = Mapping[str, str]
@@ -33,6 +41,8 @@ TYPE = "TYPE"
 GATEWAY = "GATEWAY"
 """The TYPE of a new router that hosts are to run."""
 
+NOT_FOR_RESERVATIONS = "A reservation cannot have a gateway. Give one to its parent network"
+
 OWNED_MAX = 256
 """The most gateways of a tenant. Each takes memory on two hosts, which no quota counts."""
 
@@ -40,6 +50,7 @@ _OWNED = rows.loose(
     GATEWAYS.name, "SELECT count(*) FROM vrouter_pool CROSS JOIN gateways USING (oid) WHERE uid = ?"
 )
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
+_DOMAIN = "SEARCH_DOMAIN"
 _FLOATING = {"FLOATING_IP": "YES", "FLOATING_ONLY": "YES"}
 
 
@@ -68,7 +79,8 @@ def sides(router: VirtualRouter) -> tuple[Vector, Vector | None]:
 def set_up(draft: Draft, router: VirtualRouter, nics: Sequence[Items]) -> None:
     """Make a new router a gateway. ``nics`` are the inside and, optionally, the outside.
 
-    Needs MANAGE on the inside network, and USE on the outside one.
+    Needs MANAGE on the inside network, and USE on the outside one. A router without a name gets
+    that of its network.
     """
     call = draft.call
     if len(nics) not in (1, 2):
@@ -79,7 +91,9 @@ def set_up(draft: Draft, router: VirtualRouter, nics: Sequence[Items]) -> None:
         )
     network = _network(draft, nics[0])
     call.authorize(needs(Right.MANAGE, network, Network.KIND))
+    router.name = router.name or network.name
     _connect(draft, router, network, nics[0], next(iter(nics[1:]), None))
+    _record_outside(router, network)
 
 
 def create_for(draft: Draft, network: Network) -> VirtualRouter:
@@ -95,6 +109,7 @@ def reinstate(draft: Draft, oid: int, network: Network, address: str) -> Virtual
     router = _named_after(network)
     router.oid = oid
     _connect(draft, draft.reinstate(router), network, {"IP": address}, None)
+    _record_outside(router, network)
     return router
 
 
@@ -121,7 +136,7 @@ def _connect(
     call = draft.call
     call.require(Level.SAFE_DEFAULTS, "A gateway")
     if network.is_reservation:
-        raise action_error("A reservation cannot have a gateway. Give one to its parent network")
+        raise action_error(NOT_FOR_RESERVATIONS)
     if other := draft.find(GATEWAYS, network_id=network.oid):
         raise action_error(f"The network has a gateway already: virtual router {other[0].oid}")
     if not (parts := subnets.served(network)):
@@ -140,7 +155,7 @@ def _connect(
             f" {network.oid} --ip {address} --size 1",
             attribute="GATEWAY",
         )
-    nic = _add(draft, router, network, address)
+    nic = _add_inside(draft, router, network, address)
     if "VROUTER_IP" not in nic or "VROUTER_MAC" not in nic:
         raise action_error("A gateway needs an IPv4 address of its own. Give its NIC an IP")
     router.template.set(TYPE, GATEWAY)
@@ -185,8 +200,14 @@ def _network(draft: Draft, nic: Items) -> Network:
             owners = {oid: call.view(Network, oid).uid for oid in named}
             found = [oid for oid, uid in owners.items() if uid == call.caller.uid]
             found += [oid for oid, uid in owners.items() if not tenancy.is_tenant(call, uid)]
-            if found:
-                return draft.edit(Network, found[0])
+            if not found:
+                name = nic["NETWORK"][:NAME_LENGTH_MAX]
+                raise action_error(
+                    f"Neither you nor an administrator has a network “{name}”. Check the name, or"
+                    " give the network's ID",
+                    attribute="NETWORK",
+                )
+            return draft.edit(Network, found[0])
         oid = references.find_id(call, Network.KIND, nic, call.caller.uid, advises=True)
         return draft.edit(Network, oid)
 
@@ -194,7 +215,27 @@ def _network(draft: Draft, nic: Items) -> Network:
 def _add(draft: Draft, router: VirtualRouter, network: Network, address: str) -> Vector:
     """Add a NIC with ``address``, or with the next free one, to a gateway, and return it."""
     nic = {"NETWORK_ID": str(network.oid), "IP": address, **_FLOATING}
-    return interfaces.add(draft, router, nic, avoids_gateways=True)
+    with refusals.explained(draft, network, address):
+        return interfaces.add(draft, router, nic, avoids_gateways=True)
+
+
+def _add_inside(draft: Draft, router: VirtualRouter, network: Network, address: str) -> Vector:
+    """Add a gateway's inside NIC, by default with its predecessor's address, and return it.
+
+    Warns if the address is another one.
+    """
+    former = str(types.IP4.read(network.template.get(FORMER_GATEWAY_IP), ""))
+    network.template.remove(FORMER_GATEWAY_IP)
+    if former and not address:
+        with suppress(leases.NoLease):
+            return _add(draft, router, network, former)
+    nic = _add(draft, router, network, address)
+    if former and former != nic.get("VROUTER_IP", former):
+        draft.call.warn(
+            f"The gateway has {nic['VROUTER_IP']} instead of {former}. Running guests have no"
+            " router and no name server until they get a new DHCP lease, or are powered off and on"
+        )
+    return nic
 
 
 def _add_outside(draft: Draft, router: VirtualRouter, given: Items) -> None:
@@ -232,7 +273,18 @@ def _refresh(draft: Draft, router: VirtualRouter, network: Network) -> None:
                 " addresses",
                 attribute="AR/IP",
             )
+    former = None if draft.is_new(Network, network.oid) else draft.call.view(Network, network.oid)
+    subnets.check_guest_settings(draft.call, network, inside)
+    name_servers.check(draft.call, network, former, own, inside, outside)
     settings = subnets.offered(network, inside, outside)
+    if former and (kept := (former.template.vector(GATEWAY_SETTINGS) or Vector()).get(_DOMAIN)):
+        is_renamed = former.name != network.name and kept != settings[_DOMAIN]
+        if is_renamed and not network.attribute(int(inside["VROUTER_AR_ID"]), _DOMAIN):
+            draft.call.warn(
+                f"The names of its VMs still end in {kept}, since guests use them. To change that,"
+                f" set {_DOMAIN} = {settings[_DOMAIN]} in the network"
+            )
+        settings[_DOMAIN] = kept
     network.template.set(GATEWAY_SETTINGS, Vector(settings))
     _tell_guests(draft, network)
 
@@ -283,12 +335,16 @@ def detach(draft: Draft, router: VirtualRouter, nic: Items) -> None:
 
 
 def _follow_outside(draft: Draft, router: VirtualRouter) -> None:
-    """Update a gateway's network, and its GATEWAY_TO if it has one, for another outside."""
-    inside, outside = sides(router)
-    network = draft.edit(Network, int(inside["NETWORK_ID"]))
-    if network.template.get(GATEWAY_TO):
-        network.template.set(GATEWAY_TO, outside["NETWORK_ID"] if outside else NO_OUTSIDE)
+    """Update a gateway's network for another outside."""
+    network = draft.edit(Network, int(router.nics[0]["NETWORK_ID"]))
+    _record_outside(router, network)
     _refresh(draft, router, network)
+
+
+def _record_outside(router: VirtualRouter, network: Network) -> None:
+    """Make a network's GATEWAY_TO describe its gateway."""
+    outside = sides(router)[1]
+    network.template.set(GATEWAY_TO, outside["NETWORK_ID"] if outside else NO_OUTSIDE)
 
 
 def _remove_outside(draft: Draft, router: VirtualRouter) -> None:
@@ -316,7 +372,8 @@ def _unplug(draft: Draft, router: VirtualRouter, nic: Items) -> None:
 def tear_down(draft: Draft, router: VirtualRouter) -> None:
     """Release all that a deleted gateway has, and make its hosts remove it.
 
-    Its network is left alone if ``forget`` was called, because that is being deleted too.
+    Its network keeps the inside address for the next gateway. The network is left alone if
+    ``forget`` was called, because that is being deleted too.
     """
     _remove_outside(draft, router)
     inside = router.nics[0]
@@ -329,6 +386,7 @@ def tear_down(draft: Draft, router: VirtualRouter) -> None:
         network.template.remove(GATEWAY_SETTINGS)
         if network.template.get(GATEWAY_TO):
             network.template.remove(GATEWAY_TO)
+        network.template.set(FORMER_GATEWAY_IP, inside["VROUTER_IP"])
         _tell_guests(draft, network)
         leased = {key: inside[f"VROUTER_{key}"] for key in ("AR_ID", "MAC")}
         holder = holders.of(ObjectType.VROUTER, router.oid)

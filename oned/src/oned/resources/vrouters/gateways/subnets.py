@@ -6,6 +6,7 @@ from ipaddress import IPv4Address, IPv4Network
 from itertools import pairwise
 
 from oned.agent.protocol.links import ETHERNET_MTU, Link, Tags
+from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.resources.networks import guest_settings, links
 from oned.resources.networks.gateways import Gateways
@@ -22,6 +23,8 @@ _USUAL_PREFIX = 24
 _WIDEST_PREFIX = 8
 _LABEL_MAX = 63
 _MTU = types.Integer(68, 65535)
+_DHCP_MTU, _IPV6_MTU = 576, 1280
+"""The smallest MTUs with which they work."""
 
 
 def label(name: str) -> str:
@@ -129,6 +132,36 @@ def check_inside(network: Network, inside: Items, *, has_outside: bool) -> IPv4N
                 attribute="GATEWAY",
             )
     return own
+
+
+def check_guest_settings(call: Call, network: Network, inside: Items) -> None:
+    """Refuse an MTU that is too small for a gateway. Warn of settings that DHCP will not give."""
+    range_id = int(inside["VROUTER_AR_ID"])
+    link = links.of(network, range_id)
+    given = types.Integer().read(network.attribute(range_id, guest_settings.MTU), 0)
+    carried = types.Integer().read(link.get("MTU", ""), 0)
+    has_ipv6 = any(key.startswith("VROUTER_IP6") for key in inside)
+    least, user = (_IPV6_MTU, "IPv6") if has_ipv6 else (_DHCP_MTU, "DHCP")
+    for name, value in ((guest_settings.MTU, given), ("MTU", carried)):
+        if 0 < value < least:
+            raise action_error(
+                f"{name} is {value}, but the gateway needs at least {least} for {user}",
+                attribute=name,
+            )
+    if given > (carried or ETHERNET_MTU):
+        call.warn(
+            f"GUEST_MTU is {given}, but the network's MTU is {carried or ETHERNET_MTU}. The gateway"
+            " offers no more than its bridge carries"
+        )
+    for name in (guest_settings.MTU, "DNS", "SEARCH_DOMAIN"):
+        values = {
+            it.id: it.attributes.get(name) or network.template.get(name) for it in served(network)
+        }
+        if others := [oid for oid, it in values.items() if it and it != values.get(range_id)]:
+            call.warn(
+                f"The gateway ignores the {name} of address range {others[0]}: it uses that of its"
+                f" own range, {range_id}"
+            )
 
 
 def check_public(network: Network, lease: Lease) -> None:

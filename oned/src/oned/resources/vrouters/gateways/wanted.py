@@ -20,7 +20,7 @@ from oned.resources.networks.model import RESERVATIONS, Network
 from oned.resources.vm_sets.vrouters import gateway_rows
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vms.network import nic_links
-from oned.resources.vrouters.gateways import lifecycle, subnets
+from oned.resources.vrouters.gateways import lifecycle, name_servers, subnets
 from oned.template import types
 
 Items = Mapping[str, str]
@@ -66,6 +66,7 @@ def build(call: Call, router: VirtualRouter, host_id: int) -> Steps[Gateway | No
         return None
     range_id = int(inside["VROUTER_AR_ID"])
     leases, owners = yield from _leases(call, sources(call, router).leasing)
+    own_ips = name_servers.own_addresses(inside, outside)
     gateway = Gateway(
         id=router.oid,
         generation="",
@@ -75,7 +76,9 @@ def build(call: Call, router: VirtualRouter, host_id: int) -> Steps[Gateway | No
         inside=_side(call, network, inside),
         outside=None,
         leases=leases,
-        name_servers=_addresses(network.upstream_dns(range_id), without=inside["VROUTER_IP"]),
+        name_servers=[
+            it for it in name_servers.listed(network.upstream_dns(range_id)) if it not in own_ips
+        ],
         domain=_domain(network.attribute(range_id, "SEARCH_DOMAIN")),
         forwards=[],
     )
@@ -93,7 +96,7 @@ def build(call: Call, router: VirtualRouter, host_id: int) -> Steps[Gateway | No
         gateway["outside"] = _outside(call, public, outside, forwards)
         gateway["forwards"] = list(map(forward, forwards))
         offered = public.attribute(int(outside["VROUTER_AR_ID"]), "DNS")
-        gateway["name_servers"] = gateway["name_servers"] or _addresses(offered)
+        gateway["name_servers"] = gateway["name_servers"] or name_servers.listed(offered)
     gateway["generation"] = sha256(json.dumps(gateway).encode()).hexdigest()[:16]
     yield 4 * OBJECT + 16 * len(leases)
     return gateway
@@ -179,12 +182,6 @@ def forward(row: gateway_rows.Forward) -> Forward:
         target=row.target,
         target_port=row.target_port,
     )
-
-
-def _addresses(text: str, without: str = "") -> list[str]:
-    """Return the valid addresses in the value of DNS, in canonical form."""
-    parsed = (types.IP.read(word, None) for word in text.replace(",", " ").split())
-    return [str(it) for it in parsed if it and str(it) != without]
 
 
 def _domain(text: str) -> str:
