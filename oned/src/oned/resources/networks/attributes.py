@@ -193,7 +193,7 @@ NETWORK = Schema(
         **drivers.IN_NETWORK,
         EXPLICIT_ACCESS: types.BOOLEAN.lenient("YES"),
         GATEWAY_TO: types.TEXT,
-        FORMER_GATEWAY_IP: types.IP4,
+        FORMER_GATEWAY_IP: types.IP4.tolerating(types.TEXT),
         ADDRESS_COST: types.Number(),
     },
     guarded=(*_GUARDED, *drivers.SWITCHES),
