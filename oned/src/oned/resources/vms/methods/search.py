@@ -1,7 +1,7 @@
 """The query of ``one.vmpool.info``, such as ``VM.NAME=web&VM.TEMPLATE.NIC[*].IP=10.0.``."""
 
 import re
-from typing import cast
+from typing import Any, cast
 
 from lxml import etree
 
@@ -55,7 +55,7 @@ class Query:
         return all(
             any(
                 _contains(node.text or "", pieces)
-                for element in cast("list[etree._Element]", path(vm))
+                for element in cast("list[Any]", path(vm))
                 for node in element.iter()
             )
             for path, pieces in self._terms
