@@ -18,6 +18,7 @@ from onezone_operator.resources.services import (
 )
 from onezone_operator.resources.tls import api_hosts, api_secret_name
 from tools.docs import pages
+from tools.docs.command_tree import make_context
 from tools.releases import public_names
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -68,11 +69,11 @@ def words_of(line: str) -> list[str]:
 
 def check_click(command: click.Command, words: list[str], line: str) -> None:
     """Walk down to the command that is meant and see that it has the options."""
-    context = pages.make_context(command, "", None)
+    context = make_context(command, "", None)
     while isinstance(command, click.Group) and words and not words[0].startswith("-"):
         found = command.get_command(context, words[0])
         assert found is not None, f"no such command: {line}"
-        command, context = found, pages.make_context(found, words.pop(0), context)
+        command, context = found, make_context(found, words.pop(0), context)
     known = {name for param in command.get_params(context) for name in param.opts}
     for word in words:
         if word.startswith("-"):

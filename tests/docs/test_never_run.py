@@ -10,6 +10,7 @@ from lab.hostlab import acceleration
 from proof.acceptance.machines import NEEDS, Machine, fulfilled
 from tests.parts import PARTS
 from tools.docs import pages
+from tools.docs.command_tree import make_context
 from tools.releases import public_names
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -39,7 +40,7 @@ def test_a_command_names_existing_verbs_parts_and_variables(command: str):
     variables = dict(word.split("=", 1) for word in words if "=" in word)
     program, *arguments = (word for word in words if "=" not in word)
     if program != "make":
-        context = pages.make_context(pages.PROGRAMS[program], program, None)
+        context = make_context(pages.PROGRAMS[program], program, None)
         subcommand = context.command.get_command(context, arguments[0])
         options = {name for parameter in subcommand.params for name in parameter.opts}
         assert {word for word in arguments if word.startswith("-")} <= options
