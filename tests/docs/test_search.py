@@ -10,6 +10,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from lab import browser
+from tests.docs.common_words import GUIDES
 from tools import commands
 from tools.site.build import build_site
 
@@ -61,7 +62,7 @@ QUESTIONS = {
     "snapsh": "how-to/snapshots",
     "OneZoneNoLeader": "runbooks/OneZoneNoLeader",
     "system requirements": "reference/requirements",
-}
+} | {words: f"how-to/{guide}" for words, guide in GUIDES.items()}
 
 
 class QuietHandler(http.server.SimpleHTTPRequestHandler):

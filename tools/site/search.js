@@ -8,6 +8,8 @@
 const [SETUP, READY, QUERY, RESULT, FAILED] = [0, 1, 2, 3, 4];
 const RESULTS_MAX = 20;
 const FIELD_BOOSTS = { title: 5, keywords: 3, introduction: 2, headings: 2.5, text: 1 };
+/** The factor for a guide if the whole question is one of its keywords. */
+const KEYWORD_BOOST = 10;
 
 /** Words of a question that say nothing about its subject. */
 const FILLERS = new Set(
@@ -61,6 +63,14 @@ function split(text) {
 /** @param {string} word */
 function toTerm(word) {
   return FILLERS.has(word) ? null : stem(word);
+}
+
+/**
+ * Returns a phrase in the form that it shares with its synonyms and inflections.
+ * @param {string} phrase
+ */
+function normalize(phrase) {
+  return split(phrase.replaceAll("-", " ")).map(toTerm).filter(Boolean).join(" ");
 }
 
 /** @param {string} html */
@@ -146,9 +156,12 @@ function answer(question) {
     fuzzy: (/** @type {string} */ term) => term.length > 4 && isUnknown(term) && 0.2,
   });
   const asked = new Set(question.toLowerCase().match(/[a-z0-9]+/g)?.filter(toTerm)).size || 1;
+  const phrase = normalize(question);
   for (const hit of hits) {
     const inTitle = Object.values(hit.match).filter((fields) => fields.includes("title")).length;
     hit.score *= 1 + Math.min(1, inTitle / asked) ** 2;
+    const { weight, keywords } = pages[hit.id];
+    if (weight === 1 && keywords.split(",").map(normalize).includes(phrase)) hit.score *= KEYWORD_BOOST;
   }
   hits.sort((first, second) => second.score - first.score);
   return hits.slice(0, RESULTS_MAX).map((hit) => {

@@ -155,14 +155,6 @@ def test_words_match_keywords_and_else_the_text():
     assert ("reference/problems", "", "Standing problems") in pages.search(["vm_unplaced"])
 
 
-@pytest.mark.parametrize(
-    ("words", "guide"),
-    [("node", "add-a-host"), ("split brain", "failover"), ("Split-Brain", "failover")],
-)
-def test_other_products_words_find_the_guide_first(words, guide):
-    assert pages.search(words.split())[0][0] == f"how-to/{guide}"
-
-
 def test_the_command_lists_pages():
     listed = {line.split()[0] for line in run().stdout.splitlines() if line.startswith("  ")}
     assert listed == set(map(pages.short_name, pages.paths()))

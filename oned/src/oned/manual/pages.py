@@ -124,6 +124,8 @@ def search(words: Sequence[str]) -> list[tuple[str, str, str]]:
     sections match by their headings, together with those three. A word matches the beginning of a
     word, or any part of a name such as OneZoneNoLeader. Without words, every page matches.
     If nothing matches, the pages that have all words anywhere in their text are returned.
+
+    The best hit comes first, and the hits of each folder stay together.
     """
     patterns = [
         re.compile(rf"(?:(?<![^\W_])|(?<=[a-z])(?=[A-Z]))(?i:{re.escape(word)})") for word in words
@@ -141,8 +143,34 @@ def search(words: Sequence[str]) -> list[tuple[str, str, str]]:
             for anchor, heading in sections
             if all(pattern.search(heading) for pattern in missing)
         ]
-    return hits or [
+    hits = hits or [
         (path, "", title(path))
         for path in paths()
         if (text := read(path)) and all(pattern.search(text) for pattern in patterns)
     ]
+    if not words:
+        return hits
+    hits.sort(key=lambda hit: _rank(hit[0], hit[1], words))
+    folders = list(dict.fromkeys(folder_of(path) for path, _, _ in hits))
+    return sorted(hits, key=lambda hit: folders.index(folder_of(hit[0])))
+
+
+def _rank(path: str, anchor: str, words: Sequence[str]) -> tuple[bool, bool, int, int]:
+    """Return a hit's sort key, which is lowest for the best hit.
+
+    Pages come before sections, and guides before other pages. Then a page is better if the question
+    is exactly its name or one of its keywords, and next if its title has the words. Last, the page
+    with the shorter title wins, because it is about little else.
+    """
+    first, keywords, _ = _summary(path)
+    asked, titled = _terms(" ".join(words)), _terms(first)
+    if asked in map(_terms, [path.rpartition("/")[2], *keywords.split(",")]):
+        fit = 0
+    else:
+        fit = 1 if set(asked) <= set(titled) else 2
+    return bool(anchor), not path.startswith("how-to/"), fit, len(titled)
+
+
+def _terms(text: str) -> list[str]:
+    """Return the words of a text in lower case, each without the "s" of a plural."""
+    return [word.removesuffix("s") for word in re.findall(r"[^\W_]+", text.lower())]
