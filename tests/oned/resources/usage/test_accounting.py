@@ -9,7 +9,7 @@ from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.usage.accounting import months, selection
-from oned.resources.vms.model import Vm
+from oned.resources.vms.model import HistoryRecord, Outline, Vm
 from tests.oned.resources.support.accounting import HOUR, accounted, after, listed
 from tests.oned.resources.support.decisions import ALICE, Known
 from tests.oned.resources.support.life_cycle import SMALL, Cloud
@@ -152,6 +152,24 @@ def test_a_period_selects_the_records_that_overlap_it(cloud, monkeypatch, sorted
     for at in (start + shift for start, _ in spans for shift in (-1, 0, 1)):
         wanted = [str(start) for start, end in spans if start <= at < (end or 2**40)]
         assert accounted(cloud, "STIME", at, at + 1) == wanted
+
+
+def test_records_are_rendered_without_building_their_models(cloud, monkeypatch):
+    cloud.start()
+    restart(cloud)
+    for model in (Vm, HistoryRecord):
+        monkeypatch.setattr(model, "parse", None)
+    assert accounted(cloud, "SEQ VM/TEMPLATE/VMID") == ["0 0", "1 0"]
+
+
+@pytest.mark.parametrize("hostname", ["usual", "a&b"])
+def test_an_outline_has_the_values_of_its_record(hostname):
+    names = ("stime", "etime", "pstime", "petime", "rstime", "retime", "estime", "eetime")
+    times = dict(zip(names, range(11, 19), strict=True))
+    record = HistoryRecord(
+        oid=1, hostname=hostname, hid=2, cid=3, vm_mad="kvm", tm_mad="ssh", ds_id=4, **times
+    )
+    assert Outline.parse(record.to_xml()) == (1, 2, "ssh", tuple(times.values()))
 
 
 def test_the_work_for_a_period_does_not_grow_with_other_records(cloud):

@@ -145,10 +145,10 @@ def shown[T: PoolObject](call: Call, model: type[T], body: str, *, clear: bool =
     With ``clear``, an administrator gets them decrypted, which is recorded in the audit trail.
     Without the zone's key, the XML is returned as stored.
     """
-    paths = encrypted_paths(call, model.KIND)
     values = stored_values(call, model.KIND, body)
     if not values:
         return body
+    paths = encrypted_paths(call, model.KIND)
     if (cipher := find_key(call)) is None:
         return body
     change = encryption.unseal if clear and call.caller.is_admin else encryption.seal

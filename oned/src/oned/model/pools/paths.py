@@ -118,20 +118,19 @@ def _others(step: str) -> str:
     return rf"(?>(?:(?!<(?:{step})>){start}(?:{value}|(?:{start}{value})+{end}))*)"
 
 
-def _only(body: str, at: int, close: int, names: Container[str]) -> str:
-    """Return the XML of the attributes ``names`` among those from ``at`` to ``close``."""
-    kept = []
-    while at < close:
+def _only(body: str, at: int, names: Container[str]) -> tuple[str, int]:
+    """Return the XML of the attributes ``names`` from ``at`` on, and where the last of all ends."""
+    kept = list[str]()
+    while True:
         if usual := _ATTRIBUTE.match(body, at):
             name, end = usual[1], usual.end()
         elif element := markup.element_at(body, at):
             name, end = element[0], element[1][3]
         else:
-            break
+            return "".join(kept), at
         if name in names:
             kept.append(body[at:end])
         at = end
-    return "".join(kept)
 
 
 class BodyPath:
@@ -330,10 +329,14 @@ class BodyPath:
         ``added`` is the XML of an attribute ``name``, which goes before the last ones that sort
         after it and are numbers.
         """
-        _, start, close, _ = self.first(body) or (0, 0, 0, 0)
-        if not close:
+        start = self._start(body) if names and self._is_top else 0
+        if names and start and body.startswith(self._opening, start):
+            content, close = _only(body, start := start + len(self._opening), names)
+        elif span := self.first(body):
+            _, start, close, _ = span
+            content = body[start:close] if names is None else _only(body[:close], start, names)[0]
+        else:
             return body
-        content = body[start:close] if names is None else _only(body, start, close, names)
         at = len(content)
         while (last := _SINGLE.match(content, content.rfind("><![CDATA[", 0, at), at)) and (
             last[1] > name

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, fields
 from functools import cache, wraps
 from operator import attrgetter, call
-from typing import Any, ClassVar, Self, cast
+from typing import Any, ClassVar, NamedTuple, Self, cast
 
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
@@ -105,6 +105,40 @@ _RECORD_XML = record_form(*_RECORD_TYPES)
 _USUAL_RECORD = re.compile(
     xml.record("HISTORY", dict.fromkeys(_RECORD_TYPES, "{}")).replace("{}", r"([^<&\r]++)")
 ).fullmatch
+
+
+class Outline(NamedTuple):
+    """What accounting needs of a history record. It is several times as quick to read.
+
+    Attributes:
+        times: the start and end of the stay, and then of prolog, running and epilog.
+    """
+
+    oid: int
+    hid: int
+    tm_mad: str
+    times: tuple[int, ...]
+
+    @staticmethod
+    def parse(text: str) -> Outline:
+        """Read the XML of one HISTORY element."""
+        if match := _USUAL_RECORD(text):
+            oid, hid, tm_mad, *times = match.group(*_OUTLINED_GROUPS)
+        else:
+            oid, hid, tm_mad, *times = attrgetter(*_OUTLINED)(HistoryRecord.parse(text))
+        return Outline(int(oid), int(hid), tm_mad, tuple(map(int, times)))
+
+    @property
+    def stime(self) -> int:
+        return self.times[0]
+
+    @property
+    def etime(self) -> int:
+        return self.times[1]
+
+
+_OUTLINED = ("oid", "hid", "tm_mad", *(name for name in _RECORD_TYPES if name.endswith("time")))
+_OUTLINED_GROUPS = tuple(1 + list(_RECORD_TYPES).index(name) for name in _OUTLINED)
 
 
 def _write_record(record: HistoryRecord | None) -> str:

@@ -3,6 +3,9 @@
 The answer is cut from the stored XML. A VM is parsed only if a wrong clock has dated it.
 """
 
+from functools import lru_cache
+from itertools import batched
+
 from oned.model.calls.call import Call
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer
@@ -15,7 +18,7 @@ from oned.resources.vms.definition import concealing
 from oned.resources.vms.history import ledger
 from oned.resources.vms.history.ledger import Account
 from oned.resources.vms.history.spans import NEVER
-from oned.resources.vms.model import HistoryRecord, Vm
+from oned.resources.vms.model import Outline, Vm
 
 GROUP = Parameter("group_id", Type.INT, default=NO_LIMIT)
 
@@ -68,13 +71,12 @@ def _render(call: Call, selection: Selection, row: Account, stored: str, hid: in
     Returns "" if ``hid`` is the ID of another host.
     """
     body, history = _HISTORY.cut(stored)
-    record = HistoryRecord.parse(history)
+    record = Outline.parse(history)
     if hid not in (NO_LIMIT, record.hid):
         return ""
     if _is_misdated(call, selection, record, body):
         body, history = _HISTORY.cut(_dated(selection, Vm.parse(stored)).body())
-    driver = f"<{_DRIVER}>{xml.cdata(record.tm_mad)}</{_DRIVER}>"
-    body = _SPEC.keep(body, None if row.etime else _KEPT, _DRIVER, driver)
+    body = _SPEC.keep(body, None if row.etime else _KEPT, _DRIVER, _driver(record.tm_mad))
     body = sealing.shown(call, Vm, body)
     if not call.caller.is_admin and secrecy.is_onlooker_of(call, Vm.KIND.type, body):
         body = concealing.of_record(call, body)
@@ -83,18 +85,21 @@ def _render(call: Call, selection: Selection, row: Account, stored: str, hid: in
     return markup.extended(history, body)
 
 
-def _is_misdated(call: Call, selection: Selection, record: HistoryRecord, body: str) -> bool:
+@lru_cache(maxsize=16)
+def _driver(tm_mad: str) -> str:
+    """Return the XML of the attribute that names the system datastore's driver."""
+    return f"<{_DRIVER}>{xml.cdata(tm_mad)}</{_DRIVER}>"
+
+
+def _is_misdated(call: Call, selection: Selection, record: Outline, body: str) -> bool:
     """Return True if a record or its VM has a time in a leap or the future, or ends too early."""
-    periods = (
-        *(_TIMES.read(body), (record.stime, record.etime), (record.pstime, record.petime)),
-        *((record.rstime, record.retime), (record.estime, record.eetime)),
-    )
-    for start, end in periods:
-        if start > call.now or end > call.now or 0 < end < start:
+    times = *_TIMES.read(body), *record.times
+    if max(times) > call.now:
+        return True
+    for start, end in batched(times, 2, strict=True):
+        if 0 < end < start:
             return True
-    return bool(selection.leaps.valid) and any(
-        selection.actual(time) != time for period in periods for time in period
-    )
+    return bool(selection.leaps.valid) and any(selection.actual(time) != time for time in times)
 
 
 def _dated(selection: Selection, vm: Vm) -> Vm:

@@ -32,7 +32,8 @@ SORTED_MAX = 100_000
 """For more rows than this, the table is walked in batches: sorting would block the server."""
 
 _BATCH = 500
-_RUN_CHARACTERS = 512 * 1024
+_RUN_CHARACTERS = 96 * 1024
+"""Short runs stay in the CPU's cache, and a long answer computes its first few twice."""
 _KINDS: dict[int, Kind] = {
     Billed.VM: Vm.KIND,
     Billed.IMAGE: Image.KIND,

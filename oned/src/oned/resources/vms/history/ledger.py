@@ -12,7 +12,7 @@ from oned.model.tables import series
 from oned.model.tables.table import Table
 from oned.resources.vms.history import spans
 from oned.resources.vms.history.spans import NEVER, OPEN_SCALE, SPANS
-from oned.resources.vms.model import HistoryRecord, Vm
+from oned.resources.vms.model import HistoryRecord, Outline, Vm
 from oned.template import Attribute, Template, Vector
 
 KEPT = (
@@ -151,7 +151,7 @@ def _summarize(vm: Vm, record: HistoryRecord) -> Vm:
     return replace(vm, spec=_only(vm.spec, KEPT), record=record)
 
 
-def traffic(call: Call, record: HistoryRecord) -> str:
+def traffic(call: Call, record: HistoryRecord | Outline) -> str:
     """Return NETRX and NETTX from the VM's latest monitoring sample, as XML.
 
     Returns "" unless that sample was taken on the record's host, and within its period.
