@@ -11,6 +11,7 @@ import pytest
 from oned.agent.linux import meter
 from oned.base.errors import StorageError
 from oned.config import parse_config
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.samples import HOST, HostSample
 from oned.resources.hosts.model import Host
 from oned.resources.usage import sampling
@@ -98,6 +99,21 @@ def test_methods_show_saved_and_current_samples(cloud, file):
     assert listed(cloud, "ID", "vmpool.monitoring", -2, -1, caller=ALICE) == []
     cloud.known.config = parse_config("VM_MONITORING_EXPIRATION_TIME=50")
     assert listed(cloud, "CPU", "vm.monitoring", 0) == ["150.0"]
+
+
+def test_a_users_samples_are_found_without_listing_those_of_others(cloud, file):
+    file.save(report(cloud, 10), keep=range(2**31), complete_until=0)
+    samples = cloud.known.observed.samples
+    samples.expire(cloud.known.now + 1)
+    looked_up = []
+    samples.last_saved = lambda *key: looked_up.append(key[1]) or file.newest(*key)
+    samples.saved_ids = None
+    for _ in range(3):
+        cloud.admin("vm.allocate", TemplateArgument.parse("CPU=1 MEMORY=1"), True)
+    after(cloud, 0, "action", "terminate-hard", 0)
+    assert listed(cloud, "ID", "vmpool.monitoring", ALICE.uid, -1) == ["0"]
+    assert listed(cloud, "ID", "vmpool.monitoring", -2, -1, caller=ALICE) == ["0"]
+    assert looked_up == [0, 0]
 
 
 def test_a_series_has_the_rates_that_sunstone_draws(cloud, file):

@@ -173,6 +173,7 @@ def choose(
     end: int = TO_END,
     where: Condition = Condition(),  # noqa: B008  # immutable
     is_live: bool = False,
+    collects_ended: bool = False,
 ) -> Chosen:
     """Select the objects that match the filter and that the caller may see.
 
@@ -184,6 +185,7 @@ def choose(
         end: highest id; below -1 it is the length of a page, negated.
         where: a further condition.
         is_live: skip ended objects, such as terminated VMs.
+        collects_ended: look for few candidates also if ended objects are wanted.
 
     Raises:
         Failure: the filter is invalid.
@@ -200,9 +202,11 @@ def choose(
     ):
         chosen = chosen.where(condition)
     # Collecting candidates would also visit all of an owner's ended objects.
-    is_indexed = kind.is_indexed_by_owner and (is_live or not kind.live)
+    is_indexed = kind.is_indexed_by_owner and (is_live or collects_ended or not kind.live)
+    # With both values named, an index can use its columns after that one.
+    either = f" AND ({kind.live}) IN (0, 1)" if kind.live and not is_live else ""
     for conditions in filter(None, (by_owner, may_see) if is_indexed else ()):
-        queries = (kind.ids_where(each.sql, is_live=is_live) for each in conditions)
+        queries = (kind.ids_where(each.sql + either, is_live=is_live) for each in conditions)
         ids = Condition(" UNION ALL ".join(queries), access.any_of(conditions).parameters)
         if are_few(call.reader, ids):
             chosen = chosen.among(ids)

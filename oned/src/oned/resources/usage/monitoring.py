@@ -62,14 +62,19 @@ def _of_pool(kind: int, call: Call, flag: int, seconds: int) -> Stream:
     if seconds < _ALL:
         raise wrong_parameter("The seconds must be positive, 0 for the newest sample or -1 for all")
     oldest = call.now - call.config.usage.expiration_seconds[kind]
-    ids = str(call.reader.observed.samples.ids(kind, oldest))
-    sampled = Condition("oid IN (SELECT value FROM json_each(?))", (ids,))
-    chosen = lists.choose(call, _MODELS[kind].KIND, filter_flag=flag, where=sampled)
+    known = call.reader.observed.samples
+    chosen = lists.choose(call, _MODELS[kind].KIND, filter_flag=flag, collects_ended=True)
+    if not chosen.is_narrow:
+        ids = str(known.ids(kind, oldest))
+        chosen = chosen.where(Condition("oid IN (SELECT value FROM json_each(?))", (ids,)))
 
     def parts() -> Parts:
         """Yield the XML of the selected objects' samples in chunks."""
         with closing(call.reader.scan(*chosen.ids())) as rows:
-            yield from _render(call, kind, (int(oid or 0) for (oid,) in rows), seconds)
+            oids: Iterable[int] = (int(oid or 0) for (oid,) in rows)
+            if chosen.is_narrow:
+                oids = (oid for oid in oids if known.newest(kind, oid, oldest))
+            yield from _render(call, kind, oids, seconds)
 
     return Stream(_ROOT, parts)
 
