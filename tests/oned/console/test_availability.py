@@ -3,19 +3,19 @@
 import asyncio
 import json
 import re
-from types import SimpleNamespace
 
 import pytest
+from lxml import etree
 
 from oned.cli import programs
 from oned.cli.command import exit_code
-from oned.console.forms.targets import load_offers
+from oned.model.calls.slices import at_once
 from oned.model.tables.row_changes import RowChange
 from oned.resources.datastores import measurements
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.reactions.fencing import forecasts
+from oned.resources.reactions.fencing import forecasts, methods
 from oned.resources.reactions.fencing.forecast import Group
-from oned.resources.vms.scheduler import scheduling
+from oned.resources.vms.scheduler import scheduling, surroundings
 from oned.server.probes.survival import Survival
 from oned.transactions.feed import Feed
 from oned.transactions.survival_watch import SurvivalWatch
@@ -175,8 +175,10 @@ async def protected(one):
     await one("cluster.update", 0, "HA_POLICY=RESTART", 1)
 
 
-@pytest.mark.usefixtures("protected")
-async def test_the_commands_show_the_same_forecast(admin, one, monkeypatch, capsys, tmp_path):
+@pytest.fixture
+def shown(admin, monkeypatch, capsys, tmp_path):
+    """Run a command's ``show``, and return the facts about high availability."""
+
     async def shown(program, oid):
         await asyncio.to_thread(exit_code, programs.load(program), program, ["show", str(oid)])
         section = capsys.readouterr().out.partition("HIGH AVAILABILITY")[2].partition("\n\n")[0]
@@ -185,6 +187,11 @@ async def test_the_commands_show_the_same_forecast(admin, one, monkeypatch, caps
     (tmp_path / "auth").write_text(ONEADMIN)
     monkeypatch.setenv("ONE_AUTH", str(tmp_path / "auth"))
     monkeypatch.setenv("ONE_XMLRPC", f"http://127.0.0.1:{admin.api.port}/RPC2")
+    return shown
+
+
+@pytest.mark.usefixtures("protected")
+async def test_the_commands_show_the_same_forecast(one, shown):
     web = await deploy(one, "web")
     assert (await shown("onecluster", 0))["CAN LOSE ANY HOST"] == "YES"
     assert await shown("onevm", web) == {
@@ -197,6 +204,24 @@ async def test_the_commands_show_the_same_forecast(admin, one, monkeypatch, caps
     assert cluster["RUNNING VMS"] == "1 would restart, 1 cannot restart"
     assert cluster["CANNOT RESTART"].startswith("1 of first.")
     assert (await shown("onevm", local))["BECAUSE"] == "Its files are on host first"
+
+
+@pytest.mark.usefixtures("protected")
+async def test_onecluster_show_examines_a_limited_number_of_vms(admin, one, shown, monkeypatch):
+    monkeypatch.setattr(methods, "RENEWED_VMS_MAX", 1)
+    for host in range(2):
+        await deploy(one, "web", host=host)
+    first = await shown("onecluster", 0)
+    assert first["CAN LOSE ANY HOST"] == "UNKNOWN"
+    assert first["RUNNING VMS"].startswith("1 would restart")
+    assert first["NOT EXAMINED YET"].startswith("1 of its VMs.")
+    second = await shown("onecluster", 0)
+    assert (second["CAN LOSE ANY HOST"], second["RUNNING VMS"]) == ("YES", "2 would restart")
+    assert "NOT EXAMINED YET" not in second
+
+    await one("cluster.update", 0, "HA_POLICY=NONE", 1)
+    report = etree.fromstring(admin.api.changes.read(methods._availability, 0))
+    assert report.xpath("HOST/UNPROTECTED/text()") == ["1", "1"], "the method's default is all"
 
 
 async def test_a_blocked_vm_is_a_problem_and_an_unchanged_zone_costs_nothing(admin, one, database):
@@ -245,14 +270,8 @@ async def test_create_vm_offers_the_storage_and_says_what_a_failure_would_do(
     (result,) = (await describe(admin, "vm-create", template, **typed))["results"]
     assert result["survival"].startswith(survival)
     await accepted(admin, "vm-create", template, **typed)
-    offers = await load_offers(
-        SimpleNamespace(call=lambda: changes.read(same)), only_permitted=False
-    )
+    offers = at_once(changes.read(surroundings.current)).offers.copy()
     assert changes.read(scheduling.plan, 0, offers).datastore == store
-
-
-def same(call):
-    return call
 
 
 async def test_every_choice_of_a_new_vms_restart_policy_has_its_effect(admin, one):

@@ -8,7 +8,7 @@ import pytest
 import oned
 from oned.console import capacity, messages, tasks
 from oned.console.capacity import Space
-from oned.console.forms import flushes, targets
+from oned.console.forms import flushes
 from oned.model.calls import wording
 from oned.model.calls.failures import dated
 from oned.model.vm_states import State
@@ -113,7 +113,7 @@ async def test_many_troubles_of_one_kind_are_counted(admin, add_host):
     assert [it["name"] for it in found] == ["h0", "h1", "h2", "h3", "h4", "2 more"]
 
 
-async def test_a_preview_stops_when_its_page_gives_up(admin, add_host, monkeypatch):
+async def test_a_preview_stops_when_its_page_gives_up(admin, one, add_host, monkeypatch):
     begun = asyncio.Event()
     stopped = asyncio.Event()
 
@@ -124,8 +124,10 @@ async def test_a_preview_stops_when_its_page_gives_up(admin, add_host, monkeypat
         finally:
             stopped.set()
 
-    monkeypatch.setattr(targets, "pause", endless_pause)
-    request = asyncio.create_task(describe(admin, "host-flush", await add_host("home")))
+    home = await add_host("home")
+    await one("vm.deploy", await one("vm.allocate", "CPU=1 MEMORY=1", True), home)
+    monkeypatch.setattr(flushes, "pause", endless_pause)
+    request = asyncio.create_task(describe(admin, "host-flush", home))
     await begun.wait()
     request.cancel()
     assert await asyncio.wait_for(stopped.wait(), 10)

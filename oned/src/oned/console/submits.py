@@ -97,6 +97,7 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
         shown["notes"] += map(wording.sentence, map(form.reworded, verdict.warnings))
         shown["quotas"] = dry_runs.quota_use(viewer, verdict.charges)
         if (failure := verdict.failure) is None:
+            form.drafted = verdict.drafted
             effects = await form.forecast(call)
             await results.add_to(shown, form, verdict.drafted)
             shown["notes"] += await backup_obstacles.notes_on_change(viewer, verdict.drafted)

@@ -28,6 +28,8 @@ class Observed:
     """The VMs whose records could not be written."""
     samples: Samples = field(default_factory=Samples)
     """Unlike the rest, these are on every server and outlast a term."""
+    extracts: object = None
+    """The server's ``Extracts`` of whole pools."""
     forecasts: object = None
     """The server's ``Forecasts`` of what the failure of each host would do."""
     federation: Callable[[], Mapping[str, Any] | None] = lambda: None

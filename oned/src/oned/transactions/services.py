@@ -19,6 +19,7 @@ from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.failures import level_too_low, transient
 from oned.model.calls.registry import Method
 from oned.model.calls.values import Answer
+from oned.model.common.extracts import Extracts
 from oned.model.federation import membership
 from oned.model.federation.membership import Membership
 from oned.model.observed import Observed
@@ -128,6 +129,7 @@ class TransactionServices:
         self.hasher = Hasher()
         self.vault = Vault(keys)
         self.observed.key_file = self.vault.read
+        self.observed.extracts = Extracts(database.table_version, lambda: database.reader)
         self.forecasts = self.observed.forecasts = Forecasts(database.table_version, sources.now)
         self.sources = sources
         self.zone = Followed(

@@ -194,7 +194,7 @@ def test_that_cloud_has_every_kind_and_every_reference_by_id():
         bodies = [body for (body,) in cloud.rows(f"SELECT body FROM {model.KIND.table}")]
         for reference in references:
             if isinstance(reference, ById):
-                assert any(reference.ids(model.KIND, body) for body in bodies), reference
+                assert any(reference.keys(model.KIND, body) for body in bodies), reference
 
 
 @pytest.mark.parametrize(

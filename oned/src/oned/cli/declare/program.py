@@ -112,6 +112,7 @@ class Section(NamedTuple):
         apart: how many empty lines are before it.
         each: path of elements; the section is repeated for each, and is about that element.
         method: full name of a method whose answer the section is about, instead of the object.
+        arguments: what that method gets after the object's ID.
         when: the method is called only for objects that pass this test.
         lists_vms: ``rows`` are ids of VMs, and the table is that of ``onevm list``.
         keeps_header: that table is printed even without VMs.
@@ -133,6 +134,7 @@ class Section(NamedTuple):
     apart: int = 1
     each: str = ""
     method: str = ""
+    arguments: tuple[bool, ...] = ()
     lists_vms: bool = False
     padding: int = 20
     hidden: tuple[str, ...] = ()

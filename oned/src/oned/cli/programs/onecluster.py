@@ -110,6 +110,12 @@ def _outlooks(summary: _Element) -> str | None:
     return (listed and listed + " (without the latest changes)" * is_outdated) or None
 
 
+def _unexamined(summary: _Element) -> str | None:
+    """Count the VMs of the hosts that have no forecast yet; None if there are none."""
+    vms = sum(int(host.findtext("UNEXAMINED", "0")) for host in summary.itersiblings())
+    return f"{vms} of its VMs. Repeat this command to examine more" if vms else None
+
+
 def _blocked(summary: _Element) -> str | None:
     """List how many VMs of each host should restart but cannot, as "2 of host1"; None if none."""
     listed = _by_host(summary, "BLOCKED")
@@ -172,6 +178,7 @@ PROGRAM = Program(
                 ("HA_BLOCKLIST", text("BLOCKLIST")),
                 ("CAN LOSE ANY HOST", text("CAN_LOSE_A_HOST")),
                 ("RUNNING VMS", _outlooks),
+                ("NOT EXAMINED YET", _unexamined),
                 ("CANNOT RESTART", _blocked),
                 ("VMS WITHOUT ROOM", lambda summary: _by_host(summary, "WITHOUT_ROOM")),
                 ("NO FENCE AGENT", _without_agent),
@@ -179,6 +186,7 @@ PROGRAM = Program(
             ),
             18,
             method="one.cluster.ha",
+            arguments=(True,),  # quick
             each="SUMMARY",
         ),
     ),

@@ -69,8 +69,8 @@ def _documents(
             yield section, found
         elif not has_failed and (section.when is None or section.when(found)):
             try:
-                oid = number(found, "ID")
-                yield section, session.within(_METHOD_SECONDS).document(section.method, oid)
+                given = number(found, "ID"), *section.arguments
+                yield section, session.within(_METHOD_SECONDS).document(section.method, *given)
             except ClientError as error:
                 has_failed = True
                 echo(

@@ -10,7 +10,7 @@ dialog shows *form notes*, which inform, and a *form warning*, which the user mu
 - ``results`` describes the VMs and templates that it would leave, and ``exposure`` their traffic.
 - ``common``, ``owners`` and ``sharing`` have forms for several kinds of objects.
 - ``dependencies``, ``flushes`` and ``subnets`` support the forms for sharing, hosts and networks.
-- ``migration_plans`` previews the migration of several VMs, to the hosts from ``targets``.
+- ``migration_plans`` previews the migration of several VMs.
 - ``user_schedules`` names the schedules that stop with an account.
 - ``availability`` has the forms for fence devices and restart policies, and ``vm_storage`` those
   that choose a VM's system datastore.

@@ -5,7 +5,7 @@ A *stored field* is prefilled with a current value of the object that the form e
 ``Refused`` is an error that the dialog shows beside a field.
 """
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, ClassVar
 
@@ -14,6 +14,7 @@ from oned.base import time_zones
 from oned.console.forms.fields import Field, Refused, explain
 from oned.console.viewer import Viewer
 from oned.model.calls.failures import Failure
+from oned.model.pools.objects import PoolObject
 from oned.resources.vms.model import Vm
 from oned.template import Template, types
 
@@ -58,6 +59,7 @@ class Form:
         VECTOR: the vector attribute, such as DISK, whose items its fields are named after.
         page: the page to show afterwards. ``follow_up`` sets it if the default for the first call
             does not fit.
+        drafted: the objects that the dry run would create or edit, for ``forecast``.
     """
 
     NAME: ClassVar[str]
@@ -69,6 +71,7 @@ class Form:
     ID_OF: ClassVar[str] = ""
     VECTOR: ClassVar[str] = ""
     page = ""
+    drafted: Collection[PoolObject] = ()
 
     def __init_subclass__(cls) -> None:
         """Register a subclass in ``FORMS`` if it defines a ``NAME``, which must be unique."""

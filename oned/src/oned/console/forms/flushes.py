@@ -1,14 +1,13 @@
 """Tells the user which VMs the scheduler cannot move when their host is flushed (emptied)."""
 
 from oned.console import messages
-from oned.console.forms.targets import load_offers
 from oned.console.names import Names
 from oned.console.viewer import Viewer
 from oned.model import activation
 from oned.model.calls import wording
 from oned.model.calls.failures import Failure
 from oned.resources.hosts.model import Host
-from oned.resources.vms.scheduler import flushing
+from oned.resources.vms.scheduler import flushing, surroundings
 from oned.resources.vms.scheduler.departures import Departures, in_order
 from oned.transactions.fair_scheduling import pause
 from oned.transactions.slicing import finish
@@ -39,7 +38,7 @@ async def _simulate(viewer: Viewer, host_id: int) -> tuple[dict[int, str], int]:
     vm_ids = (await finish(in_order(call, call.load(Host, host_id).vms)))[:EXAMINED_MAX]
     if viewer.services.phase is not activation.Phase.ACTIVE:
         return dict.fromkeys(vm_ids, activation.refusal(call.reader).reason), len(vm_ids)
-    offers = await load_offers(viewer, only_permitted=False)
+    offers = (await finish(surroundings.current(call))).offers
     reasons = {}
     departures = Departures(offers, host_id)
     for examined, oid in enumerate(vm_ids, 1):
@@ -47,7 +46,7 @@ async def _simulate(viewer: Viewer, host_id: int) -> tuple[dict[int, str], int]:
             await finish(flushing.preview(call, oid, departures))
         except Failure as failure:
             reasons[oid] = failure.reason
-            if len(reasons) * len(offers.hosts.keys() - {host_id}) > _REJECTIONS_MAX:
+            if len(reasons) * (len(offers.hosts) - (host_id in offers.hosts)) > _REJECTIONS_MAX:
                 return reasons, examined
         await pause()
     return reasons, len(vm_ids)

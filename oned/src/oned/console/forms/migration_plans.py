@@ -10,22 +10,24 @@ from oned.console import messages
 from oned.console.forms import dry_runs
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option, Refused
-from oned.console.forms.targets import load_offers
 from oned.console.viewer import Viewer
 from oned.console.views.base import Json
 from oned.model.access.permissions import Right
 from oned.model.calls import wording
+from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.slices import QUERY, Steps
 from oned.model.vm_states import State
 from oned.resources.vms import lifecycle
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import choice, demands, rescheduling
+from oned.resources.vms.scheduler import choice, demands, owners, rescheduling, surroundings
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening, requirements
 from oned.template import types
 from oned.transactions.fair_scheduling import pause
+from oned.transactions.slicing import finish
 
 PAUSE_WARNING = "The guest is paused until its memory and disks have moved."
 
@@ -41,7 +43,7 @@ async def describe(viewer: Viewer, ids: Sequence[int], typed: Mapping[str, str])
 
     Raises ``Refused`` if an answer is invalid.
     """
-    offers = await load_offers(viewer, only_permitted=True)
+    offers = await finish(_permitted_offers(viewer.call()))
     hosts = sorted(offers.hosts.values(), key=lambda host: host.name)
     options = [Option("", "Chosen by the scheduler")]
     options += [Option(str(host.oid), host.name) for host in hosts]
@@ -60,6 +62,17 @@ async def describe(viewer: Viewer, ids: Sequence[int], typed: Mapping[str, str])
             previews[str(oid)] = {"refusal": {"text": reason}}
         await pause()
     return {"fields": [field.describe() for field in fields], "previews": previews}
+
+
+def _permitted_offers(call: Call) -> Steps[Offers]:
+    """Return new offers with the system datastores, and the hosts that the user may migrate to."""
+    offers = (yield from surroundings.current(call)).offers.copy()
+    may = owners.rights(call, call.caller)
+    for host in list(offers.hosts.values()):
+        if not may(Right.MANAGE, host):
+            offers.put_host(host.oid, None)
+        yield QUERY
+    return offers
 
 
 class _Planner:

@@ -5,45 +5,48 @@ The hosts are read even if the user may only deploy to them. Only the names of m
 
 from collections import Counter
 from collections.abc import Collection
-from itertools import batched
 
 from oned.console.forms.fields import Field, Option
 from oned.console.viewer import Viewer
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
+from oned.model.calls.slices import QUERY, Steps
 from oned.model.common import verbs
 from oned.model.zones import Zone
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import Host
 from oned.resources.settings.vm_settings import fields
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import owners
-from oned.resources.vms.scheduler.offers import stored_ids
+from oned.resources.vms.scheduler import owners, surroundings
 from oned.template import cpu_models
-from oned.transactions.fair_scheduling import pause
+from oned.transactions.slicing import finish
 
-_HOSTS_A_SLICE = 16
 _PATHS = ("CPU_MODEL", "CPU_MODEL/*", "CPU_MODEL/MODEL")
 
 
 async def x86_hosts(viewer: Viewer, clusters: Collection[int] | None) -> list[Host]:
     """Return the x86 hosts of those ``clusters`` in which the user may deploy to some host.
 
-    None stands for all clusters.
+    None stands for all clusters. Of a cluster's hosts with equal CPU models, only one is returned.
     """
-    call = viewer.call()
+    return await finish(_x86_hosts(viewer.call(), clusters))
+
+
+def _x86_hosts(call: Call, clusters: Collection[int] | None) -> Steps[list[Host]]:
+    around = yield from surroundings.current(call)
     may = owners.rights(call, call.caller)
-    ids = stored_ids(call, Host.KIND)
-    hosts = []
     usable = set()
-    for batch in batched(ids, _HOSTS_A_SLICE):
-        for host in Host.load_all(call.reader, batch):
-            if host.template.get("ARCH") != fields.ARM:
-                hosts.append(host)
-            if (clusters is None or host.cluster_id in clusters) and may(Right.MANAGE, host):
-                usable.add(host.cluster_id)
-        await pause()
-    return [host for host in hosts if host.cluster_id in usable]
+    for cluster in around.by_cluster if clusters is None else clusters:
+        for host in around.by_cluster.get(cluster, ()):
+            yield QUERY
+            if may(Right.MANAGE, host):
+                usable.add(cluster)
+                break
+    return [
+        host
+        for host in around.distinct_cpus
+        if host.cluster_id in usable and host.template.get("ARCH") != fields.ARM
+    ]
 
 
 def proposal(call: Call, hosts: list[Host]) -> str:

@@ -5,7 +5,6 @@ template.
 """
 
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 
@@ -24,7 +23,7 @@ from oned.console.forms.vm_storage import PlacedVm
 from oned.console.names import Names
 from oned.console.views.vms import user_inputs
 from oned.model.accounts.users import User
-from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.failures import action_error
 from oned.resources import images
 from oned.resources.templates import template_details
 from oned.resources.templates.vm_templates import VmTemplate, is_for_routers, load_usable
@@ -201,17 +200,6 @@ class CreateVm(PlacedVm):
                 supplies=(f"NIC[{number}]" if len(nics) > 1 else "NIC",),
                 section="Network",
             )
-
-    async def forecast(self, call: ApiCall) -> list[str]:
-        """Dry-run the scheduler, and return a note with the reasons if no host can take the VM.
-
-        There is no note if the dry run itself fails.
-        """
-        oid, name, _, extra = call.parameters
-        with suppress(Failure):  # Only instantiate decides whether it is refused.
-            dry_run = await self.viewer.streamed("one.template.dryrun", oid, name, extra)
-            return self.placement_notes(dry_run)
-        return []
 
     def call(self) -> ApiCall:
         """Build the ``one.template.instantiate`` call, with the answers as extra attributes."""

@@ -4,30 +4,20 @@ A *profile* is the hardware that suits a guest system.
 """
 
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 
-from oned.base.errors import ProposalError
 from oned.console.forms import vm_cpus, vm_new
 from oned.console.forms.base import ApiCall
 from oned.console.forms.fields import Field, Option
 from oned.console.forms.vm_base import SIZES, iso_field, network_options, size_field
 from oned.console.forms.vm_profiles import LINUX, PROFILES, Profile
 from oned.console.forms.vm_storage import PlacedVm
-from oned.console.viewer import joined
 from oned.model.calls import wording
-from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Failure
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image
 from oned.resources.networks.model import Network
-from oned.resources.vms.definition import allocation
-from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import explanation
 from oned.template import Template, Vector, cpu_models, types
-from oned.transactions import slicing
 
 _SYSTEM = types.Choice(*PROFILES)
 
@@ -130,22 +120,6 @@ class InstallVm(PlacedVm):
     def notes(self) -> list[str]:
         """Return the profile's advice for the installation."""
         return list(self._profile.notes)
-
-    async def forecast(self, call: ApiCall) -> list[str]:
-        """Dry-run the scheduler, and return a note with the reasons if no host can take the VM.
-
-        There is no note if the dry run itself fails.
-        """
-        viewer = self.viewer
-
-        async def allocate(trial: Call) -> Vm:
-            """Return the VM that the submit would create, without storing it."""
-            return allocation.allocate(Draft(trial), self._vm_template(), hold=False)
-
-        with suppress(Failure, ProposalError):
-            vm = await slicing.read(viewer.services, call.method, viewer.caller, allocate)
-            return self.placement_notes(await joined(explanation.explain(viewer.call(), vm)))
-        return []
 
     def call(self) -> ApiCall:
         """Build the ``one.vm.allocate`` call."""

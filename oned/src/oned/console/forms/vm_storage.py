@@ -15,7 +15,7 @@ from oned.console.forms.base import ApiCall, Form
 from oned.console.forms.fields import Field, Option, Refused
 from oned.console.forms.migration_plans import PAUSE_WARNING
 from oned.console.forms.vm_base import VmForm, datastore_options, waiting_notes
-from oned.console.viewer import Viewer
+from oned.console.viewer import Viewer, joined
 from oned.console.views import availability
 from oned.console.views.vms import placement
 from oned.model.calls import wording
@@ -28,6 +28,7 @@ from oned.resources.hosts.model import Host
 from oned.resources.reactions.fencing import forecast
 from oned.resources.vms.ha import policy
 from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import explanation
 from oned.resources.vms.scheduler.screening import DATASTORES
 from oned.template import Template, types
 
@@ -50,7 +51,7 @@ class PlacedVm(Form):
     """The base of the forms that create a VM: its storage, and what its host's failure would do."""
 
     _choice: tuple[int, int] | None = None
-    """The host and the datastore that the scheduler would choose, once ``placement_notes`` ran."""
+    """The host and the datastore that the scheduler would choose, once ``forecast`` ran."""
 
     def storage_fields(self, template: Template) -> Iterator[Field]:
         """Ask for the system datastore and the restart policy, by default as in ``template``."""
@@ -76,11 +77,14 @@ class PlacedVm(Form):
         if self.values["HA_POLICY"] not in ("", self.asked["HA_POLICY"].default):
             template.add("HA_POLICY", self.values["HA_POLICY"])
 
-    def placement_notes(self, dry_run: etree._Element) -> list[str]:
-        """Keep the choice in the scheduler's ``dry_run``, and return a note if there is none."""
-        if (choice := dry_run.find("CHOICE")) is not None:
+    async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
+        """Keep the scheduler's choice for the new VM, or return a note on why there is none."""
+        if (vm := next((it for it in self.drafted if isinstance(it, Vm)), None)) is None:
+            return []
+        found = await joined(explanation.explain(self.viewer.call(), vm, is_brief=True))
+        if (choice := found.find("CHOICE")) is not None:
             self._choice = int(choice.findtext("HOST_ID", "")), int(choice.findtext("DS_ID", ""))
-        return waiting_notes(placement(dry_run))
+        return waiting_notes(placement(found))
 
     def survival(self, vm: Vm) -> str:
         """Say what would happen to the new VM if its host failed; "" if no host can take it."""

@@ -6,9 +6,11 @@ by user or by group.
 
 import csv
 import io
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from itertools import batched
-from typing import NamedTuple
+from typing import Any, NamedTuple
+
+from cachetools import LRUCache
 
 from oned.base.spreadsheets import without_formula
 from oned.console.selection import sort_key
@@ -26,9 +28,10 @@ REFRESH_SECONDS = 60
 
 _AMOUNTS = ("cpu", "memory", "disk", "addresses", "cost", "hours")
 """The page's names of the first ``bills.AMOUNTS``."""
+_ORDERS_MAX = 4
 _NAMES = ("name", "owner", "group")
 _TERMS = (months.CALCULATED.name, months.IMPORTED.name, prices.CHANGES.name)
-_KINDS = {kind: kind.name.lower() for kind in Billed}
+_KINDS: dict[int, str] = {kind: kind.name.lower() for kind in Billed}
 
 
 class _Line(NamedTuple):
@@ -40,6 +43,30 @@ class _Line(NamedTuple):
     owner: str
     group: str
     amounts: tuple[int, ...]
+
+
+class _Table:
+    """The ``lines`` of a month with their ``sums``. It keeps the orders that were last shown."""
+
+    def __init__(self, lines: list[_Line]) -> None:
+        self.lines = lines
+        columns = zip(*(line.amounts for line in lines), strict=True)
+        self.sums = tuple(map(sum, columns)) or (0,) * len(_AMOUNTS)
+        self._orders = LRUCache[tuple[str, bool], list[_Line]](_ORDERS_MAX)
+
+    def sorted_by(self, field: str, *, is_reversed: bool) -> list[_Line]:
+        """Return the lines in the order of a name or an amount. Do not change the list."""
+        if (order := (field, is_reversed)) not in self._orders:
+            self._orders[order] = sorted(self.lines, key=_key(field), reverse=is_reversed)
+        return self._orders[order]
+
+
+def _key(field: str) -> Callable[[_Line], Any]:
+    """Return the function that gives a line's sort key for a name or an amount."""
+    if field in _NAMES:
+        return lambda line: sort_key(getattr(line, field))
+    index = _AMOUNTS.index(field)
+    return lambda line: line.amounts[index]
 
 
 class CostView(View):
@@ -60,20 +87,14 @@ class CostView(View):
         sort = query.sort or "-cost"
         if (field := sort.removeprefix("-")) not in (*_NAMES, *_AMOUNTS):
             raise wrong_parameter(f'This list cannot be sorted by "{field}"')
-        lines = await _lines(self.viewer, self.shared, month, query.group) if month else []
-        is_reversed = sort.startswith("-")
-        if field in _NAMES:
-            lines = sorted(lines, key=lambda it: sort_key(getattr(it, field)), reverse=is_reversed)
-        else:
-            index = _AMOUNTS.index(field)
-            lines = sorted(lines, key=lambda it: it.amounts[index], reverse=is_reversed)
-        sums = tuple(map(sum, zip(*(line.amounts for line in lines), strict=True)))
+        table = await _table(self.viewer, self.shared, month, query.group) if month else _Table([])
+        lines = table.sorted_by(field, is_reversed=sort.startswith("-"))
         return {
             "months": sorted(billed, reverse=True),
             "month": month and month.number,
             "until": None if month is None or month.is_complete else month.cutoff,
             "by": query.group,
-            "sums": _shown(sums or (0,) * len(_AMOUNTS)),
+            "sums": _shown(table.sums),
             "total": len(lines),
             "rows": [
                 dict(zip(line._fields[:-1], line[:-1], strict=True)) | _shown(line.amounts)
@@ -99,7 +120,7 @@ async def export(viewer: Viewer, shared: Shared, number: str, by: str) -> tuple[
     writer = csv.writer(output, lineterminator="\n")
     names = ("NAME",) if by else ("NAME", "USER_NAME", "GROUP_NAME")
     writer.writerow(("MONTH", "TYPE", "ID", *names, *bills.AMOUNTS))
-    for batch in batched(await _lines(viewer, shared, month, by), 500, strict=False):
+    for batch in batched((await _table(viewer, shared, month, by)).lines, 500, strict=False):
         for kind, oid, *texts, amounts in batch:
             shown = map(without_formula, texts[: len(names)])
             writer.writerow((date, kind, oid, *shown, *map(bills.figure, amounts)))
@@ -107,20 +128,28 @@ async def export(viewer: Viewer, shared: Shared, number: str, by: str) -> tuple[
     return f"cost-{date}{by and f'-by-{by}'}.csv", output.getvalue()
 
 
-async def _lines(viewer: Viewer, shared: Shared, month: Month, by: str) -> list[_Line]:
+async def _table(viewer: Viewer, shared: Shared, month: Month, by: str) -> _Table:
     """Return a month's bills, or their totals ``by`` user or group; from the cache if possible."""
     if by not in ("", "user", "group"):
         raise wrong_parameter('Totals are by "user" or by "group"')
     visible = viewer.caller.is_admin or viewer.versions("vm_pool")
     stamp = viewer.versions(*_TERMS), viewer.every(REFRESH_SECONDS)
     key = "bills", month.number, stamp, viewer.rights(), visible
-    if (found := shared.cache.result(key)) is None:
+    if (kept := shared.cache.result(key)) is None:
         call = viewer.call()
         found = []
         for batch in bills.of_month(call, Selection(call, lists.ALL), month):
             found += batch
             await pause()
-        shared.cache.remember(key, found)
+        shared.cache.remember(key, kept := (found, {}))
+    tables: dict[str, _Table] = kept[1]
+    if by not in tables:
+        tables[by] = _Table(await _lines(kept[0], by))
+    return tables[by]
+
+
+async def _lines(found: list[bills.Bill], by: str) -> list[_Line]:
+    """Return a line for each bill, or for each of their totals ``by`` user or group."""
     lines = list[_Line]()
     totals = bills.Totals(by_group=by == "group")
     for at in range(0, len(found), 2000):

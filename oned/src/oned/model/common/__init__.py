@@ -15,6 +15,7 @@ former_defaults  keeps an unsafe default for the stored objects that depend on i
 sealing        encrypts and decrypts secret attributes; ``secrecy`` hides secrets from onlookers
 references     resolves the objects that a template names; ``dangling`` warns of unusable ones
 dependents     answers what uses an object; ``weak_references`` declares what a template names
+extracts       keeps in memory what questions about a whole pool need
 acting         creates objects for other users; ``authorship`` tracks who wrote privileged values
 quotas         sets and shows quotas; ``usage`` enforces them, and ``usage_rows`` stores usage
 footprint      limits the database space of a user or group

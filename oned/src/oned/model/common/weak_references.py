@@ -2,7 +2,8 @@
 
 The target of a *weak* reference keeps no record of it, and need not exist. One declaration gives
 the object's warnings about missing targets (``dangling``), and finds the objects that name a target
-(``dependents``). For that, SQL searches their pool in slices, and only the hits are examined.
+(``dependents``). For that, an extract of their pool has the IDs and names in each object's
+references, as keys. An object is read only to check whose target a name means.
 """
 
 import re
@@ -11,20 +12,21 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
-from typing import Any
+from typing import Any, Self
 
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
-from oned.model.calls.slices import QUERY, UNPARSED, Steps
-from oned.model.common import dangling, dependents, references
+from oned.model.calls.slices import QUERY, Steps
+from oned.model.common import dangling, dependents, extracts, references
 from oned.model.common.dependents import Dependency
-from oned.model.pools import objects, search
+from oned.model.pools import objects
 from oned.model.pools.names import NAME_LENGTH_MAX
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import rows
+from oned.model.tables.entry import Reader
 from oned.template import Vector
 from oned.template.xml import parse_stored
 
@@ -33,9 +35,16 @@ _VALUES_MAX = 1024
 _VECTORS_MAX = 32
 """The most vectors of one name that get a warning."""
 _GROUPS_MAX = 32
+_KEYS_MAX = 64
+"""The most keys of one reference that are kept for an object. With more, it is always read."""
 _ID = re.compile(r"(?<![-0-9])[0-9]{1,10}(?![0-9])")
 _LIST = re.compile(r"[-0-9, ]{1,400}")
+_IF_CONTAINS = "SELECT uid, body FROM {} WHERE oid = ? AND (instr(body, ?) OR instr(body, ?))"
 _MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {}) ORDER BY 1"
+
+
+type _Key = tuple[ObjectType, int | str | None]
+"""A type of target, and its ID or name. None stands for any target."""
 
 
 @dataclass(frozen=True)
@@ -45,14 +54,14 @@ class ById:
     on: ObjectType
     path: str
 
-    def ids(self, kind: Kind, body: str) -> set[int]:
+    def keys(self, kind: Kind, body: str) -> set[int]:
         """Return the IDs in the first ``_VALUES_MAX`` values at the path."""
         texts = objects.path_in(kind.type, self.path).texts(body)[:_VALUES_MAX]
         return {int(oid) for text in texts if _LIST.fullmatch(text) for oid in _ID.findall(text)}
 
     def names(self, _call: Call, kind: Kind, body: str, _uid: int, target: PoolObject) -> bool:
         """Return True if ``body`` has the ID of ``target`` at the path."""
-        return target.oid in self.ids(kind, body)
+        return target.oid in self.keys(kind, body)
 
 
 @dataclass(frozen=True)
@@ -72,10 +81,14 @@ class ByName:
             if name := items.get(self.key) or items.get(f"{self.key}_NAME"):
                 yield number, {**items, self.key: name}
 
+    def keys(self, kind: Kind, body: str) -> set[str]:
+        """Return the names in the vectors."""
+        path = objects.path_in(kind.type, f"TEMPLATE/{self.vector}/{self.key}|{self.key}_NAME")
+        return {name for name in path.texts(body) if len(name) <= NAME_LENGTH_MAX}
+
     def names(self, call: Call, kind: Kind, body: str, uid: int, target: PoolObject) -> bool:
         """Return True if a vector names ``target``. Without an owner, it means user ``uid``'s."""
-        path = objects.path_in(kind.type, f"TEMPLATE/{self.vector}/{self.key}|{self.key}_NAME")
-        return target.name in path.texts(body) and any(
+        return target.name in self.keys(kind, body) and any(
             resolves_to(call, items, uid, target)
             for _, items in self.named(kind, body, _VALUES_MAX)
         )
@@ -109,6 +122,10 @@ class InText:
     on: ObjectType
     path: str
     is_named: Callable[[Call, str, int, Any], bool]
+
+    def keys(self, kind: Kind, body: str) -> set[None]:
+        """Return None, which stands for any target, if there is a text at the path."""
+        return {None} if objects.path_in(kind.type, self.path).first(body) else set()
 
     def names(self, call: Call, kind: Kind, body: str, uid: int, target: PoolObject) -> bool:
         """Return True if a text at the path names ``target``."""
@@ -163,26 +180,57 @@ def resolves_to(call: Call, items: Mapping[str, str], uid: int, target: PoolObje
     return False
 
 
+class _Index:
+    """An extract with the keys of each object of a pool that has any, by ID."""
+
+    def __init__(self) -> None:
+        self.keys: dict[int, set[_Key]] = {}
+
+    def copy(self) -> Self:
+        other = type(self)()
+        other.keys = self.keys.copy()
+        return other
+
+    def put(self, _reader: Reader, kind: Kind, oid: int, body: str | None) -> Steps[None]:
+        """Store an object's keys, or drop them if ``body`` is None."""
+        self.keys.pop(oid, None)
+        if body is None:
+            return
+        keys = set[_Key]()
+        for each in DECLARED[objects.MODELS[kind.type]]:
+            values = each.keys(kind, body)
+            keys.update((each.on, it) for it in (values if len(values) <= _KEYS_MAX else [None]))
+            yield QUERY // 4 + len(body) // 8
+        if keys:
+            self.keys[oid] = keys
+
+
 def _find(kind: Kind, named: Collection[Reference], call: Call, target: PoolObject) -> list[int]:
     """Return the IDs of the objects of ``kind`` that name ``target``, except for itself.
 
     Changes during the search may be missed. That is harmless: they could as well come afterwards.
     """
-    digits = str(target.oid)
-    name = digits if all(isinstance(each, ById) for each in named) else target.name
+    on = target.KIND.type
+    certain = on, target.oid
+    wanted = {certain, (on, target.name), (on, None)}
+    body_of = rows.loose(kind.table, _IF_CONTAINS.format(kind.table))
 
     def steps(own: Call) -> Steps[list[int]]:
-        """Yield the cost of each query, and of examining each of its hits."""
-        ids = []
-        for size, hits in search.windows(own.reader, kind, digits, name):
-            yield 2 * QUERY + size // UNPARSED
-            for oid, uid, body in hits:
+        """Yield the cost of updating the index, and of examining each doubtful object."""
+        index = yield from extracts.of(own).current(_Index, kind)
+        hits = sorted(oid for oid, keys in index.keys.items() if not wanted.isdisjoint(keys))
+        yield len(index.keys)
+        ids = {oid for oid in hits if certain in index.keys[oid]}
+        for oid in (it for it in hits if it not in ids):
+            found: Any = own.reader.rows(*body_of(oid, str(target.oid), target.name))
+            for uid, body in found:
                 if any(each.names(own, kind, body, uid, target) for each in named):
-                    ids.append(oid)
-                yield QUERY + len(body) // 4
-        return [oid for oid in ids if (kind, oid) != (target.KIND, target.oid)]
+                    ids.add(oid)
+                yield len(body) // 4
+            yield 2 * QUERY
+        return sorted(ids - {target.oid} if kind is target.KIND else ids)
 
-    return call.sliced(("naming", kind.table, target.KIND.type, target.oid, name), steps)
+    return call.sliced(("naming", kind.table, on, target.oid, target.name), steps)
 
 
 def _dangling(kind: Kind, named: Collection[Reference], call: Call, body: str) -> Iterator[str]:
@@ -192,7 +240,7 @@ def _dangling(kind: Kind, named: Collection[Reference], call: Call, body: str) -
     """
     referenced: dict[tuple[str, ObjectType], set[int]] = {}
     for each in named:
-        if isinstance(each, ById) and (numbers := each.ids(kind, body)):
+        if isinstance(each, ById) and (numbers := each.keys(kind, body)):
             referenced.setdefault((each.path.rpartition("/")[2], each.on), set()).update(numbers)
     for (name, object_type), numbers in referenced.items():
         target = objects.MODELS[object_type].KIND

@@ -1,22 +1,10 @@
 """Finds objects by content: SQL searches their XML, and a predicate verifies each hit."""
 
 from collections.abc import Callable, Collection, Iterator
-from typing import Any
 
-from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.objects import PoolObject
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
-
-_WINDOW = 32
-"""The objects that one query of ``windows`` searches."""
-_NEXT = (
-    "SELECT max(oid), sum(size) FROM"
-    " (SELECT oid, length(CAST(body AS BLOB)) AS size FROM {} WHERE oid > ? ORDER BY oid LIMIT ?)"
-)
-_HITS = (
-    "SELECT oid, uid, body FROM {} WHERE oid > ? AND oid <= ?"
-    " AND (instr(body, ?) OR instr(body, ?)) ORDER BY oid"
-)
 
 
 def matching[T: PoolObject](
@@ -50,19 +38,3 @@ def matching[T: PoolObject](
 def may_contain(*words: str) -> str:
     """Return an SQL condition that skips the bodies without any of these constant words."""
     return "(" + " OR ".join(f"instr(body, '{word}')" for word in words) + ")"
-
-
-def windows(
-    reader: Reader, kind: Kind, text: str, other_text: str
-) -> Iterator[tuple[int, list[tuple[int, int, str]]]]:
-    """Search a pool for either text, a few objects at a time, so that the caller can pause.
-
-    Yields the bytes searched, and the ID, owner and unparsed body of each hit, which the caller
-    must verify. The search waits for no change.
-    """
-    following, hits = (rows.loose(kind.table, sql.format(kind.table)) for sql in (_NEXT, _HITS))
-    after: Any = -1
-    while (window := reader.rows(*following(after, _WINDOW))[0])[0] is not None:
-        found: Any = reader.rows(*hits(after, window[0], text, other_text))
-        yield int(window[1] or 0), found
-        after = window[0]

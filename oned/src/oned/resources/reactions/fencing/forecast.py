@@ -75,7 +75,7 @@ class Outlook(NamedTuple):
 
 
 class HostFailure:
-    """One simulated failure of ``host``. ``hosts`` are all hosts of the zone.
+    """One simulated failure of ``host``. ``hosts`` are those of its cluster.
 
     Attributes:
         without_room: after ``predict``, how many of the running VMs fit on no other host.

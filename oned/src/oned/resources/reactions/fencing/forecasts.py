@@ -10,8 +10,6 @@ from typing import NamedTuple, cast
 
 from oned.model.calls.call import Call
 from oned.model.calls.slices import OBJECT, QUERY, Steps
-from oned.model.pools import objects
-from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences, findings
 from oned.resources.hosts.model import Host
 from oned.resources.reactions.fencing.forecast import (
@@ -23,7 +21,8 @@ from oned.resources.reactions.fencing.forecast import (
 )
 from oned.resources.vms.ha import policy
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler.offers import Offers, stored_ids
+from oned.resources.vms.scheduler import surroundings
+from oned.resources.vms.scheduler.surroundings import Surroundings
 
 VMS_PER_SECOND = 10
 """About 1 % of a core."""
@@ -47,7 +46,7 @@ class Forecast(NamedTuple):
     are ``without_room`` on other hosts, whatever their policy.
 
     The other fields say from which state it was computed: the ``host``, its fencing and policy
-    ``settings``, the zone's ``version``, and the time.
+    ``settings``, the zone's ``version``, and the time. The version is None if it was skipped.
     """
 
     outlooks: dict[int, Outlook]
@@ -57,25 +56,6 @@ class Forecast(NamedTuple):
     settings: Hashable
     version: Hashable
     time: float
-
-
-class _Known(NamedTuple):
-    host: Host
-    body_hash: int
-    settings: Hashable
-
-
-class _Surroundings(NamedTuple):
-    """All hosts and system datastores. It is replaced, not changed: a simulation may be paused."""
-
-    version: Hashable
-    hosts: dict[int, _Known]
-    offers: Offers
-
-    def failure(self, call: Call, host_id: int) -> HostFailure:
-        """Start to simulate the failure of one of these hosts."""
-        everyone = (known.host for known in self.hosts.values())
-        return HostFailure(call, self.hosts[host_id].host, everyone, self.offers)
 
 
 class Forecasts:
@@ -92,7 +72,7 @@ class Forecasts:
         self._table_version = table_version
         self._now = now
         self._by_host: dict[int, Forecast] = {}
-        self._surroundings = _Surroundings(None, {}, Offers())
+        self._settings: tuple[Hashable, dict[int, Hashable]] = None, {}
         self._changed_vms: set[int] = set()
         self._tokens: float = _BURST
         self._filled_at = 0.0
@@ -108,34 +88,47 @@ class Forecasts:
             self._changed_vms.add(oid)
 
     def of_hosts(
-        self, call: Call, is_wanted: Callable[[Host], bool], extra_vms: int = 0
+        self,
+        call: Call,
+        is_wanted: Callable[[Host], bool],
+        extra_vms: int = 0,
+        *,
+        may_skip: bool = False,
     ) -> Steps[list[Forecast]]:
         """Return the forecasts of the wanted hosts.
 
         Outdated ones are recomputed, oldest first, as far as ``extra_vms`` and then the tokens
-        last. A host that has no forecast, or whose settings have changed, is always computed.
+        last. A host that has no forecast, or whose settings have changed, is always computed. With
+        ``may_skip``, it gets an empty one instead once ``extra_vms`` are used up.
         """
         version = self.version
-        around = yield from self._load(call)
+        around, settings_of = yield from self._load(call)
+        call = call.again()
         now = self._now()
         self._tokens = min(self._tokens + (now - self._filled_at) * VMS_PER_SECOND, _BURST)
         self._filled_at = now
-        kept = {
-            oid: self._by_host.get(oid) for oid, it in around.hosts.items() if is_wanted(it.host)
-        }
+        kept = {oid: self._by_host.get(oid) for oid, it in around.hosts.items() if is_wanted(it)}
+        for oid, forecast in kept.items():
+            if oid not in settings_of:
+                settings_of[oid] = _settings(call, around.hosts[oid])
+                yield QUERY
+            if forecast and forecast.settings != settings_of[oid]:
+                kept[oid] = None
         current = {}
-        for oid, forecast in sorted(kept.items(), key=lambda it: it[1].time if it[1] else 0):
-            host, _, settings = around.hosts[oid]
-            is_void = forecast is None or forecast.settings != settings
-            if forecast and not is_void and not self._is_due(forecast, host, version, extra_vms):
+        for oid, forecast in sorted(kept.items(), key=lambda it: it[1].time if it[1] else -1):
+            host, settings = around.hosts[oid], settings_of[oid]
+            if forecast and not self._is_due(forecast, host, version, extra_vms):
                 current[oid] = forecast
+                continue
+            if not forecast and may_skip and extra_vms <= 0 and host.vms:
+                current[oid] = Forecast({}, Counter(), 0, host, settings, None, now)
                 continue
             if extra_vms > 0:
                 extra_vms -= len(host.vms)
             else:
                 self._tokens = max(self._tokens - len(host.vms) - 1, -_BURST)
             self._changed_vms -= host.vms
-            failure = around.failure(call, oid)
+            failure = _failure(call, around, oid)
             outlooks = yield from failure.predict(host.vms)
             counts = Counter(outlook.group for outlook in outlooks.values())
             current[oid] = self._by_host[oid] = Forecast(
@@ -150,8 +143,8 @@ class Forecasts:
         It competes with the other VMs of that host, whose forecast is renewed if necessary.
         """
         host_id = vm.current_history.hid
-        around = yield from self._load(call)
-        outlook = around.failure(call, host_id).examine(vm) if host_id in around.hosts else None
+        around = yield from surroundings.current(call)
+        outlook = _failure(call, around, host_id).examine(vm) if host_id in around.hosts else None
         if outlook is None or outlook.obstacles:
             return outlook
         forecasts = yield from self.of_hosts(call, lambda host: host.oid == host_id, extra_vms=1)
@@ -169,27 +162,23 @@ class Forecasts:
             or not self._changed_vms.isdisjoint(host.vms)
         )
 
-    def _load(self, call: Call) -> Steps[_Surroundings]:
-        """Return the current hosts and datastores. Only hosts that have changed are parsed."""
-        former = self._surroundings
+    def _load(self, call: Call) -> Steps[tuple[Surroundings, dict[int, Hashable]]]:
+        """Return the hosts and datastores, and the cache of the hosts' settings by ID.
+
+        Forecasts of deleted hosts are dropped.
+        """
         version = self._table_version(*_SURROUNDINGS)
-        if version == former.version:
-            return former
-        call = call.again()
-        around = _Surroundings(version, {}, Offers())
-        for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
-            around.offers.put_datastore(store.oid, store)
-        for oid in stored_ids(call, Host.KIND):
-            if stored := objects.read_body(call.reader, Host.KIND, oid):
-                known = former.hosts.get(oid)
-                is_same = known and known.body_hash == hash(stored[1])
-                host = known.host if known and is_same else Host.parse(stored[1])
-                around.hosts[oid] = _Known(host, hash(stored[1]), _settings(call, host))
-                around.offers.put_host(oid, host)
-                yield QUERY if is_same else OBJECT + len(stored[1])
-        self._surroundings = around
-        self._by_host = {oid: it for oid, it in self._by_host.items() if oid in around.hosts}
-        return around
+        around = yield from surroundings.current(call)
+        if version != self._settings[0]:
+            self._settings = version, {}
+            self._by_host = {oid: it for oid, it in self._by_host.items() if oid in around.hosts}
+        return around, self._settings[1]
+
+
+def _failure(call: Call, around: Surroundings, host_id: int) -> HostFailure:
+    """Start to simulate the failure of one of these hosts."""
+    host = around.hosts[host_id]
+    return HostFailure(call, host, around.by_cluster[host.cluster_id], around.offers)
 
 
 def _settings(call: Call, host: Host) -> Hashable:

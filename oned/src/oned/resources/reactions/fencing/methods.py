@@ -12,7 +12,7 @@ from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, Draft
 from oned.model.calls.failures import action_error
-from oned.model.calls.registry import Registry, integer
+from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.calls.slices import OBJECT, Steps
 from oned.model.common import verbs
 from oned.model.pools import xml
@@ -26,7 +26,7 @@ from oned.resources.vms.model import Vm
 from oned.template.types import BOOLEAN
 
 RENEWED_VMS_MAX = 1000
-"""For how many VMs one report on a cluster renews outdated forecasts."""
+"""For how many VMs one report on a cluster renews forecasts. A quick one computes no others."""
 
 
 def register(registry: Registry) -> None:
@@ -47,9 +47,10 @@ def register(registry: Registry) -> None:
     registry.read(
         "one.cluster.ha",
         _availability,
-        integer("id"),
+        *(integer("id"), Parameter("quick", Type.BOOLEAN, default=False)),
         rights=verbs.needed(Right.USE, Cluster.KIND),
-        summary="Whether a cluster can lose any one host, as XML (not in OpenNebula)",
+        summary="Whether a cluster can lose any one host, as XML; quick may leave VMs unexamined"
+        " (not in OpenNebula)",
     )
 
 
@@ -81,25 +82,29 @@ def _refuse_rename(draft: Draft, host: Host) -> None:
         raise action_error(f"Host [{host.oid}] is fenced, and cannot be renamed until it is back")
 
 
-def _availability(call: Call, oid: int) -> str:
+def _availability(call: Call, oid: int, is_quick: bool = False) -> str:
     """Handle ``one.cluster.ha``: return as XML whether a cluster can lose any one host."""
     call.load_authorized(Cluster, oid, Right.USE)
-    return call.sliced(("ha", oid), partial(_describe, oid))
+    return call.sliced(("ha", oid), partial(_describe, oid, is_quick))
 
 
-def _describe(oid: int, call: Call) -> Steps[str]:
+def _describe(oid: int, is_quick: bool, call: Call) -> Steps[str]:
     """Return a cluster's HA report as XML, with a record for each host that the caller may use.
 
-    The generator yields the cost of each step, so that the server can pause.
+    If ``is_quick``, it may count some hosts' VMs as UNEXAMINED. CAN_LOSE_A_HOST is then UNKNOWN,
+    unless it is NO. The generator yields the cost of each step, so that the server can pause.
     """
     kept = forecasts.of_server(call)
     version = kept.version
-    of_hosts = yield from kept.of_hosts(call, lambda host: host.cluster_id == oid, RENEWED_VMS_MAX)
+    of_hosts = yield from kept.of_hosts(
+        call, lambda host: host.cluster_id == oid, RENEWED_VMS_MAX, may_skip=is_quick
+    )
+    is_partial = any(it.version is None for it in of_hosts)
     is_safe = not any(it.without_room or it.counts[Group.BLOCKED] for it in of_hosts)
     summary = {
         "POLICY": policy.of_cluster(call, oid),
         "BLOCKLIST": BOOLEAN.format(policy.allows_blocklist(call, oid)),
-        "CAN_LOSE_A_HOST": BOOLEAN.format(is_safe),
+        "CAN_LOSE_A_HOST": "UNKNOWN" if is_safe and is_partial else BOOLEAN.format(is_safe),
         "OUTDATED": BOOLEAN.format(any(it.version != version for it in of_hosts)),
     }
     records = []
@@ -114,6 +119,7 @@ def _describe(oid: int, call: Call) -> Steps[str]:
                 **{name: host.template.get(name) for name in ("FENCE_AGENT", "FENCE_STATE")},
                 "UNSAFE_MOUNTS": BOOLEAN.format(UNSAFE_MOUNT in host.template.get("WARNING")),
                 **{group.name: forecast.counts[group] for group in Group},
+                **({"UNEXAMINED": len(host.vms)} if forecast.version is None else {}),
             }
             records.append(xml.record("HOST", fields))
         yield OBJECT

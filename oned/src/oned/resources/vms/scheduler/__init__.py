@@ -9,6 +9,7 @@ Begin with ``scheduling``, and then read ``choice``. The loops that call them ar
 ``oned.controller``.
 
 offers        the hosts in order of preference
+surroundings  the offers and all hosts, for previews
 screening     evaluates requirements and ranks, with ``scoring``; ``networks`` does so for NICs
 demands       describes a VM's needs, with ``owners``
 choice        picks a host and a datastore, or gives the reasons against them

@@ -3,6 +3,7 @@
 Nothing is changed. The generators yield regularly, so that other calls can run meanwhile.
 """
 
+from collections.abc import Mapping
 from functools import partial
 from itertools import batched
 
@@ -11,17 +12,16 @@ from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Registry, Where, integer
+from oned.model.calls.slices import Paced
 from oned.model.common.lists import Parts, Stream
 from oned.model.pools import xml
 from oned.model.vm_states import State
-from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
 from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler import choice, demands, owners, rescheduling
+from oned.resources.vms.scheduler import choice, demands, owners, rescheduling, surroundings
 from oned.resources.vms.scheduler.choice import NoPlacement, Placement
-from oned.resources.vms.scheduler.offers import Offers, stored_ids
 from oned.resources.vms.scheduler.scoring import Sliced
 from oned.resources.vms.scheduler.screening import Screening
 
@@ -49,14 +49,17 @@ def _why(call: Call, oid: int) -> Stream:
     return explain(call, vm)
 
 
-def explain(call: Call, vm: Vm) -> Stream:
-    """Return the explanation as a stream of PLACEMENT XML. The VM need not be in the database."""
-    return Stream("PLACEMENT", partial(_parts, call, vm))
+def explain(call: Call, vm: Vm, *, is_brief: bool = False) -> Stream:
+    """Return the explanation as a stream of PLACEMENT XML. The VM need not be in the database.
+
+    ``is_brief`` ignores the VM's state, and examines and lists all hosts only if none suits it.
+    """
+    return Stream("PLACEMENT", partial(_parts, call, vm, is_brief=is_brief))
 
 
-def _parts(call: Call, vm: Vm) -> Parts:
+def _parts(call: Call, vm: Vm, *, is_brief: bool) -> Parts:
     """Yield "" while the hosts are examined, and then the result's XML, or a NOTE with an error."""
-    survey = _Survey(call.again(), vm)
+    survey = _Survey(call.again(), vm, is_brief=is_brief)
     try:
         for _ in survey.run():
             yield ""
@@ -72,64 +75,55 @@ def _note(text: str) -> str:
 
 
 class _Survey:
-    """Examines every host for one VM."""
+    """Examines the hosts for one VM."""
 
-    def __init__(self, call: Call, vm: Vm) -> None:
+    def __init__(self, call: Call, vm: Vm, *, is_brief: bool) -> None:
         self._call = call
         self._vm = vm
-        self._offers = Offers()
+        self._is_brief = is_brief
         self._names: dict[int, str] = {}  # of the hosts that the caller may see or deploy to
         self._reasons: dict[int, str] = {}
         self._best: Placement | None = None
 
     def run(self) -> Sliced[None]:
-        """Examine all hosts, and record the best placement and each unsuitable host's reason."""
+        """Examine the hosts, and record the best placement and each unsuitable host's reason."""
         call = self._call
         vm = self._vm
-        offers = self._offers
         evacuation.check_can_leave(call, vm)
-        yield from self._load()
+        yield from (loading := Paced(surroundings.current(call)))
+        offers = loading.result.offers
         screening = Screening(call, vm, offers)
         yield from screening.slices
         keeps_memory = rescheduling.keeps_memory(call, vm)
         request = demands.build_request(call, vm, offers, screening, keeps_memory=keeps_memory)
         if vm.lifecycle_state.is_on_host:
+            self._reasons[vm.current_history.hid] = "The VM is on this host"
             stores = [demands.own_datastore(call, vm)]
         else:
             stores = demands.datastores(vm, screening, offers.datastores.values())
-        for count, host in enumerate(screening.ordered(offers.ranking), 1):
+        others = (it for it in screening.ordered(offers.ranking) if it.oid not in self._reasons)
+        for count, host in enumerate(others, 1):
             try:
                 placement = choice.examine(request, host, stores)
                 self._best = self._best or placement
             except NoPlacement as reason:
                 self._reasons[host.oid] = str(reason)
+            if self._is_brief and self._best:
+                return
             if count % _HOSTS_A_SLICE == 0:
                 yield
+        yield from self._list(loading.result.hosts)
 
-    def _load(self) -> Sliced[None]:
-        """Load the candidate hosts and datastores, and the names of the hosts that the caller may
-        see.
-
-        The VM's current host, and hosts that are not MONITORED, are not candidates. The reason for
-        excluding each is recorded.
-        """
-        call = self._call
-        vm = self._vm
+    def _list(self, hosts: Mapping[int, Host]) -> Sliced[None]:
+        """Record the names of the hosts that the caller may see, and which are not MONITORED."""
         may = owners.rights(self._call, self._call.caller)
-        for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
-            self._offers.put_datastore(store.oid, store)
-        ids = stored_ids(call, Host.KIND)
-        for batch in batched(ids, _HOSTS_A_SLICE):
-            for host in Host.load_all(call.reader, batch):
+        for batch in batched(sorted(hosts), 4 * _HOSTS_A_SLICE):
+            for host in map(hosts.__getitem__, batch):
                 if may(Right.MANAGE, host) or may(Right.USE, host):
                     self._names[host.oid] = host.name
-                if vm.lifecycle_state.is_on_host and vm.current_history.hid == host.oid:
-                    self._reasons[host.oid] = "The VM is on this host"
-                elif host.state != MONITORED:
+                if host.state != MONITORED:
                     state = _STATES.get(host.state, "not monitored yet")
-                    self._reasons[host.oid] = f"The host is {state}"
-                else:
-                    self._offers.put_host(host.oid, host)
+                    self._reasons.setdefault(host.oid, f"The host is {state}")
             yield
 
     def render(self) -> Parts:
@@ -141,9 +135,9 @@ class _Survey:
         state = self._vm.lifecycle_state
         if self._vm.lock:
             yield _note("The scheduler skips this VM while it is locked")
-        elif state is not State.PENDING and not self._vm.resched:
+        elif state is not State.PENDING and not (self._vm.resched or self._is_brief):
             yield _note(f"The VM is in state {state.name}, and does not wait for a host")
-        if not self._names:
+        if not (self._names or (self._is_brief and self._best)):
             if self._call.caller.is_admin:
                 advice = f"Add one: see {cite('add-a-host')}"
             else:

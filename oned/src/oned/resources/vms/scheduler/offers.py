@@ -58,6 +58,15 @@ class Offers:
         self.ranking = Ranking()
         self._attributes: dict[int, dict[str, list[str]]] = {}
 
+    def copy(self) -> Offers:
+        """Return equal offers that can be changed. They share the hosts and datastores."""
+        other = Offers()
+        other.hosts = self.hosts.copy()
+        other.datastores = self.datastores.copy()
+        other.ranking = self.ranking.copy()
+        other._attributes = self._attributes.copy()
+        return other
+
     def put_host(self, oid: int, host: Host | None) -> None:
         """Add or update a host, or remove it if it is None or not MONITORED."""
         self._attributes.pop(oid, None)
