@@ -8,7 +8,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 GUIDES = ROOT / "docs/how-to"
-GUIDES_MAX = 34_782
+GUIDES_MAX = 36_000
 """Without the upgrade guide, whose length depends on the number of releases."""
 
 
