@@ -145,7 +145,7 @@ SERVERS = (
     ),
     Part(
         "limits",
-        "each resource at all its limits at once; input that earlier releases accepted",
+        "each resource at all its limits at once; input that must stay accepted",
         (
             "tests/oned/limits/test_turns_at_the_limits.py::test_no_turn_is_long",
             "tests/oned/limits/test_turns_at_the_limits.py::*no_room_for_its_rules",
