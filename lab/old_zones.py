@@ -3,18 +3,24 @@
 For all that a release really stored, see tests/releases.
 """
 
+from typing import Any
+
 from oned.base.constants import LEVEL
 from oned.conversion.history import TABLE_LEVELS, Level
 from oned.model.access import rules
 from oned.model.tables import attributes, counters, levels
 from oned.model.tables.entry import Change, Statement
 from oned.model.tables.row_changes import subject
-from oned.model.tables.table import DECLARED
 from oned.resources.accounts.acls import FIRST_RULES
+from oned.storage.bootstrap import bootstrap_change
 
 
-def at_level(bootstrap: Change, level: int) -> Change:
-    """Return a zone's first change without what the levels above ``level`` have added to it."""
+def at_level(level: int, **options: Any) -> Change:
+    """Return a zone's first change without what the levels above ``level`` have added to it.
+
+    ``options`` are those of ``bootstrap_change``.
+    """
+    bootstrap = bootstrap_change(level=max(level, levels.FLOOR), **options)
     if level >= levels.FLOOR:
         return bootstrap
     kept = [statement for statement in bootstrap.statements if _level_of(statement) <= level]
@@ -33,8 +39,5 @@ def _level_of(statement: Statement) -> int:
     if is_later_rule or is_update:
         return Level.VMS
     if row.table == counters.ROWS.name:
-        counted = DECLARED.get(str(key))
-        if counted and counted.level > levels.FLOOR:
-            return counted.level
         return TABLE_LEVELS.get(str(key), levels.FIRST)
     return TABLE_LEVELS.get(row.table, levels.FLOOR)

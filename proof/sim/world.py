@@ -12,7 +12,6 @@ from oned.model.tables import counters, levels
 from oned.model.tables.entry import Change
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Configuration, Member, Role, ServerId
-from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import BOOTSTRAP_INDEX
 from proof.sim.ledger import Ledger, Reference
 from proof.sim.loop import Agenda, Callback, Loop
@@ -140,7 +139,8 @@ class World:
     def _first_change(self, members: tuple[Member, ...]) -> Change:
         """What is in a zone's database when it has just grown to these members."""
         name, password = SESSION.split(":")
-        change = bootstrap_change(
+        change = at_level(
+            self.first_level,
             oneadmin=(name, password),
             serveradmin_password="serveradmin",
             zone_endpoint=ENDPOINT,
@@ -148,7 +148,6 @@ class World:
             now=1,
             token=self.token,
         )
-        change = at_level(change, self.first_level)
         scratch = Reference(b"", 0)
         for statement in change.statements:
             scratch.rows(statement.sql, statement.parameters)

@@ -1,59 +1,24 @@
 """What each release stored is converted alike, however often the conversion is interrupted."""
 
 import asyncio
-import sqlite3
-import tarfile
-from contextlib import closing, suppress
-from dataclasses import replace
+from contextlib import suppress
 
 import pytest
 
 from oned.base.errors import ProposalError
-from oned.config.settings import DEFAULT_ENCRYPTED
 from oned.controller.converter import convert_batch
 from oned.conversion import gate, lists
 from oned.conversion.migrations import MIGRATIONS
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import levels
-from oned.model.tables.entry import Change, Statement
+from oned.model.tables.entry import Change
 from oned.resources.networks import Network
 from oned.resources.networks.lease_rows import LEASES
-from oned.storage import snapshot, tables
 from tests.oned.conversion.zones import SERVERS, changes_of_leader, content, old_zone, upgrade
 from tests.oned.node import zone_of_nodes
 from tests.oned.node.zone_of_nodes import until
-from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
-from tools.releases.frozen.zones import FROZEN
-
-
-def rows_of(release):
-    """Return the statements that insert all rows of a release's backup."""
-    with closing(sqlite3.connect(":memory:")) as connection:
-        for sql in tables.CREATE:
-            connection.execute(sql)
-        snapshot.restore(connection, FROZEN / release / "plain.bck")
-        return [
-            Statement(f"INSERT INTO {table} ({', '.join(columns)}) VALUES ({marks})", row)
-            for table, columns in tables.REPLICATED.items()
-            if (marks := ", ".join("?" * len(columns)))
-            for row in connection.execute(f"SELECT {', '.join(columns)} FROM {table}")
-        ]
-
-
-def key_of(release):
-    with tarfile.open(FROZEN / release / "zone.tar.xz") as archive:
-        has_key = "./one_key" in archive.getnames()
-        return archive.extractfile("./one_key").read().decode().strip() if has_key else "k" * 32
-
-
-def restored(release):
-    zone = Known()
-    zone.write(
-        [*(Statement(f"DELETE FROM {it}", ()) for it in tables.REPLICATED), *rows_of(release)]
-    )
-    zone.cipher = AttributeCipher(key_of(release))
-    zone.config = replace(zone.config, encrypted_attributes=DEFAULT_ENCRYPTED)
-    return zone
+from tests.oned.resources.support.decisions import ONEADMIN, new_call
+from tests.releases.in_memory import key_of, restored, rows_of
 
 
 @pytest.mark.parametrize("release", ["0.1", "0.2", "0.3", "0.4", "0.5"])
@@ -89,7 +54,7 @@ def test_many_leases_move_in_small_entries():
 @pytest.mark.usefixtures("virtual_time", "earlier_release")
 async def test_a_leader_that_dies_in_each_batch_changes_nothing(tmp_path, monkeypatch):
     """It dies while its batch is being replicated, so the next one may or may not have it."""
-    monkeypatch.setattr(zone_of_nodes, "at_level", lambda *_: Change(tuple(rows_of("0.2"))))
+    monkeypatch.setattr(zone_of_nodes, "at_level", lambda *_, **__: Change(tuple(rows_of("0.2"))))
 
     key = AttributeCipher(key_of("0.2"))
 

@@ -19,7 +19,6 @@ from oned.raft.timing import Options
 from oned.raft.types import Configuration, Member, Role, ServerId
 from oned.resources.catalogue import LATEST
 from oned.storage import export
-from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import Store
 from oned.telemetry import metrics as telemetry
 
@@ -77,14 +76,12 @@ class Zone:
             member = self.member(name, 0, voter=True, disk=store.state.disk)
             store.bootstrap(
                 at_level(
-                    bootstrap_change(
-                        oneadmin=("oneadmin", "secret"),
-                        serveradmin_password=uuid.uuid4().hex,
-                        zone_endpoint="http://localhost:2633/RPC2",
-                        server=member,
-                        now=int(time.time()),
-                    ),
                     self.level,
+                    oneadmin=("oneadmin", "secret"),
+                    serveradmin_password=uuid.uuid4().hex,
+                    zone_endpoint="http://localhost:2633/RPC2",
+                    server=member,
+                    now=int(time.time()),
                 ),
                 zone_uuid=self.authority.zone_uuid,
                 server_id=ServerId(0),

@@ -13,7 +13,6 @@ from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Change
 from oned.raft.types import Configuration, ServerId
 from oned.storage import backup
-from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import Store
 from tests.oned.processes.local_zone import LocalZone
 from tests.oned.processes.machines import Machine, run, until
@@ -61,14 +60,15 @@ def test_a_copy_beside_its_original_waits_for_a_person(original, copy, tmp_path,
 @pytest.mark.parametrize("level", [3, 4])
 def test_a_lost_zone_of_a_held_level(copy, tmp_path, level, inactive):
     store = Store(tmp_path / "one.db")
-    content = bootstrap_change(
+    content = at_level(
+        level,
         oneadmin=("oneadmin", "secret"),
         serveradmin_password="secret",
         zone_endpoint=copy.endpoint,
         server=None,
         now=1,
     )
-    held = at_level(content, level) + Change(attributes.put(*levels.HELD))
+    held = content + Change(attributes.put(*levels.HELD))
     store.bootstrap(held, zone_uuid="", server_id=ServerId(-1), configuration=Configuration(()))
     store.close()
     backup.write(tmp_path / "one.db", tmp_path / "zone.bck")

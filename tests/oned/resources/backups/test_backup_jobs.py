@@ -519,8 +519,9 @@ def test_a_job_backs_up_its_vm_that_names_a_deleted_job(zone):
     assert zone.lists(job) == {"UPDATED": [0]}
 
 
-def test_a_held_level_stores_nothing_new(zone):
-    zone.write(levels.reached(levels.Level.MAINTENANCE))
+def test_a_held_level_stores_nothing_new():
+    zone = Jobs(level=levels.FLOOR)
+    zone.boot()
     with pytest.raises(Failure, match="BACKUP_VMS = ALL"):
         zone.job("ALL")
     zone.do("backup", zone.job("0", "MODE=INCREMENT KEEP_LAST=1"))

@@ -436,8 +436,7 @@ def test_a_tenant_has_no_gateway_on_a_shared_bridge(zone):
 
 
 def test_the_former_level_has_no_gateways():
-    with closing(Known()) as known:
-        known.write(levels.reached(levels.FLOOR))
+    with closing(Known(levels.FLOOR)) as known:
         text = "NAME=n VN_MAD=bridge AR=[TYPE=IP4, IP=10.0.0.1, SIZE=9]"
         known(ONEADMIN, "one.vn.allocate", parse(text), -1)
         for method, arguments in (

@@ -5,8 +5,7 @@ from contextlib import closing
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables import levels
-from oned.model.tables.levels import Level
+from oned.model.tables.levels import FLOOR
 from oned.resources.catalogue import DATA_MIGRATIONS
 from oned.resources.networks import Network
 from oned.resources.networks.spoofing import SPOOFING
@@ -22,9 +21,6 @@ END = 'FORMER_DEFAULTS=""'
 
 
 class Upgraded(Networks):
-    def raise_level(self):
-        self.raise_again(Level.SAFE_DEFAULTS)
-
     def kept(self, oid=1):
         return "".join(self.shown("TEMPLATE/FORMER_DEFAULTS", "vn", oid))
 
@@ -35,8 +31,7 @@ class Upgraded(Networks):
 @pytest.fixture
 def zone():
     """Alice's VM runs on network 1, and network 2 is unused."""
-    with closing(Upgraded()) as made:
-        made.write(levels.reached(Level.MAINTENANCE))
+    with closing(Upgraded(level=FLOOR)) as made:
         for name in "ab":
             made.admin("vn.chown", made.network(f"NAME={name} {LEASING}"), ALICE.uid, -1)
         made.start(NIC)
@@ -45,7 +40,7 @@ def zone():
 
 def test_a_network_has_the_former_default_until_the_migration_finds_it_unused(zone):
     seen = [(zone.may_spoof(1), zone.may_spoof(2))]
-    zone.raise_level()
+    zone.release_level()
     for _ in range(3):
         seen.append((zone.may_spoof(1), zone.may_spoof(2)))
         zone.decide(DATA_MIGRATIONS["former-defaults-vnet"].advance, 1)
@@ -59,7 +54,7 @@ def test_the_problem_lasts_until_an_update_names_the_attribute(zone):
         body = zone.rows("SELECT body FROM network_pool WHERE oid = 1")[0][0]
         return [it.text for it in guests.of_former_defaults(Network, "vnet", None, body)]
 
-    zone.raise_level()
+    zone.release_level()
     zone.migrate()
     zone.admin("vn.update", 1, parse("VN_MAD=fw"), 0)
     assert listed() == ["keeps unsafe defaults: SPOOFING"]
@@ -69,7 +64,7 @@ def test_the_problem_lasts_until_an_update_names_the_attribute(zone):
 
 
 def test_only_administrators_bring_a_former_default_back(zone):
-    zone.raise_level()
+    zone.release_level()
     zone.migrate()
     with pytest.raises(Failure, match="Only group oneadmin may add to FORMER_DEFAULTS"):
         zone.update("FORMER_DEFAULTS=spoofing", 2, ALICE)
@@ -94,12 +89,11 @@ def test_an_old_guest_is_left_alone_until_the_former_defaults_end():
         zone.finish()
         return port()
 
-    with closing(Upgraded()) as zone:
-        zone.write(levels.reached(Level.MAINTENANCE))
+    with closing(Upgraded(level=FLOOR)) as zone:
         zone.admin("vn.chown", zone.network(f"NAME=a VN_MAD=ovswitch {RANGE}"), ALICE.uid, -1)
         zone.start(f"{NIC} NIC_DEFAULT=[FILTER_IP_SPOOFING=NO]")
         assert update("MTU=1400") == ("", "NO")
-        zone.raise_level()
+        zone.release_level()
         assert update("MTU=1300") == ("", "NO")
         zone.migrate()
         assert {"SPOOFING", "TRUNK"} <= set(zone.kept().split(","))

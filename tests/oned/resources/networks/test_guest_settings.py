@@ -5,8 +5,7 @@ from contextlib import closing
 import pytest
 
 from oned.config import parse_config
-from oned.model.tables import levels
-from oned.model.tables.levels import Level
+from oned.model.tables.levels import FLOOR
 from oned.resources.checks import needs
 from oned.resources.networks import Network, guest_settings
 from tests.oned.resources.support.network_zone import NIC, Networks, parse
@@ -106,12 +105,12 @@ def test_an_overridden_variable_stays(zone):
     assert zone.context("DNS", "METRIC") == ["10.9.9.9", "2"]
 
 
-def test_an_upgrade_changes_no_guest_and_then_its_inherited_settings_follow(zone):
-    zone.write(levels.reached(Level.MAINTENANCE))
+def test_an_upgrade_changes_no_guest_and_then_its_inherited_settings_follow():
+    zone = Guests(level=FLOOR)
     zone.add(f"{VXLAN} DNS=10.0.0.53 METRIC=1 SEARCH_DOMAIN=a.test")
     zone.start("NIC=[NETWORK_ID=1, METRIC=7]")
     assert not zone.shown("TEMPLATE/NIC/INHERITED_SETTINGS")
-    zone.raise_again(Level.SAFE_DEFAULTS)
+    zone.release_level()
     zone.migrate()
     assert not zone.boot_again().get("ETH0_MTU")
     zone.settle("DNS=10.0.0.54 METRIC=2 SEARCH_DOMAIN=b.test")

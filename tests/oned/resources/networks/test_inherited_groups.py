@@ -6,8 +6,7 @@ import pytest
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.slices import at_once
-from oned.model.tables import levels
-from oned.model.tables.levels import Level
+from oned.model.tables.levels import FLOOR
 from oned.resources.networks import updates
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Compiler
@@ -50,7 +49,7 @@ class Grouped(Networks):
         self.finish()
 
     def upgrade(self):
-        self.raise_again(Level.SAFE_DEFAULTS)
+        self.release_level()
         self.migrate()
 
     def kept(self, noun, oid):
@@ -67,8 +66,7 @@ def zone():
 @pytest.fixture
 def old():
     """A zone at the level of release 0.7, with its open default."""
-    with closing(Grouped()) as made:
-        made.write(levels.reached(Level.MAINTENANCE))
+    with closing(Grouped(level=FLOOR)) as made:
         made.admin("secgroup.update", 0, parse(OPEN), 0)
         made.prepare()
         yield made

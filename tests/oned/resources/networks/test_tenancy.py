@@ -5,8 +5,7 @@ from contextlib import closing
 import pytest
 
 from oned.model.calls.failures import Failure
-from oned.model.tables import levels
-from oned.model.tables.levels import Level
+from oned.model.tables.levels import FLOOR
 from oned.resources.networks import Network
 from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.network_zone import NIC, Networks, parse
@@ -17,6 +16,9 @@ OWN = "VN_MAD=vxlan PHYDEV=eth0 AUTOMATIC_VLAN_ID=YES"
 
 
 class Tenants(Networks):
+    def allow_routers(self):
+        self.admin("acl.addrule", "200000001", "4000400000000", "8", "400000000")
+
     def offer(self, text):
         oid = self.admin("vntemplate.allocate", parse(f"NAME=t {text}"))
         self.admin("vntemplate.chmod", oid, -1, -1, -1, 1, -1, -1, 1, -1, -1)
@@ -44,7 +46,7 @@ class Tenants(Networks):
 @pytest.fixture
 def zone():
     with closing(Tenants()) as made:
-        made.admin("acl.addrule", "200000001", "4000400000000", "8", "400000000")  # CREATE VROUTER
+        made.allow_routers()
         yield made
 
 
@@ -98,14 +100,15 @@ def test_a_network_that_a_group_has_long_shared_stays_open(zone):
     assert zone.admits_bob()
 
 
-def test_a_stored_network_closes_at_once_and_keeps_its_nics(zone):
-    zone.write(levels.reached(Level.MAINTENANCE))
+def test_a_stored_network_closes_at_once_and_keeps_its_nics():
+    zone = Tenants(level=FLOOR)
+    zone.allow_routers()
     zone.network(f"NAME=n {OWN} {RANGE}")
     zone.vm(NIC, BOB)
     with zone.draft() as draft:
         draft.edit(Network, 1).uid = ALICE.uid
     assert not zone.admits_bob()
-    zone.raise_again(Level.SAFE_DEFAULTS)
+    zone.release_level()
     zone.migrate()
     assert not zone.admits_bob()
     zone.admin("vm.deploy", 0, 0, False, -1, "")

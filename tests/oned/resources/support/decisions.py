@@ -16,8 +16,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.calls.draft import Draft
 from oned.model.observed import Observed
-from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, TABLES, all_methods
-from oned.storage.bootstrap import bootstrap_change, raised
+from oned.resources.catalogue import DATA_MIGRATIONS, LATEST, all_methods
+from oned.storage.bootstrap import raised
 from proof.sim.disk import empty_content
 
 METHODS = all_methods()
@@ -77,14 +77,12 @@ class Known:
         self._connection.deserialize(empty_content())
         self.write(
             at_level(
-                bootstrap_change(
-                    oneadmin=("oneadmin", "password"),
-                    serveradmin_password="secret",
-                    zone_endpoint="http://localhost:2633/RPC2",
-                    server=None,
-                    now=1_700_000_000,
-                ),
                 level,
+                oneadmin=("oneadmin", "password"),
+                serveradmin_password="secret",
+                zone_endpoint="http://localhost:2633/RPC2",
+                server=None,
+                now=1_700_000_000,
             ).statements
         )
 
@@ -96,12 +94,9 @@ class Known:
         """Raise the zone to the floor, without running its data migrations."""
         self.write(seeds.raised(self, self.config).statements)
 
-    def raise_again(self, level) -> None:
-        """Raise a zone whose level a test has lowered, so that it still has the ID counters."""
-        for table in TABLES:
-            if table.level == level:
-                self.write([("DELETE FROM pool_control WHERE tablename = ?", (table.name,))])
-        self.write(raised(self, level).statements)
+    def release_level(self) -> None:
+        """Raise an open zone to the latest level, without running its data migrations."""
+        self.write(raised(self, LATEST).statements)
 
     def migrate(self) -> None:
         """Run all data migrations to their end."""

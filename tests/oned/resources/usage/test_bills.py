@@ -11,13 +11,11 @@ import pytest
 from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables import levels
-from oned.model.tables.levels import FLOOR, LATEST
+from oned.model.tables.levels import FLOOR
 from oned.resources.images import Image
 from oned.resources.usage.accounting import months
 from oned.resources.vms.history.spans import SPANS
 from oned.resources.vms.model import Vm
-from oned.storage.bootstrap import raised
 from oned.template import Vector
 from tests.oned.resources.support.accounting import HOUR, accounted, after, listed
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
@@ -189,9 +187,10 @@ def test_only_administrators_price_a_network(cloud):
         cloud.admin("vn.update", 0, text("ADDRESS_COST=-1"), 1)
 
 
-def test_an_upgrade_keeps_the_calculated_bills_and_continues_them(cloud):
-    known = cloud.known
-    known.write(levels.reached(FLOOR))
+def test_an_upgrade_keeps_the_calculated_bills_and_continues_them():
+    known = Known(FLOOR)
+    known.now = START
+    cloud = Cloud(known)
     known.config = parse_config("DEFAULT_COST=[CPU_COST=2]")
     with pytest.raises(Failure, match="ADDRESS_COST"):
         add_network(cloud, "ADDRESS_COST=1")
@@ -211,7 +210,7 @@ def test_an_upgrade_keeps_the_calculated_bills_and_continues_them(cloud):
     records = accounted(cloud, "SEQ VM/UNAME")
     assert not SPANS.find(known)
 
-    known.write(raised(known, LATEST).statements)
+    known.release_level()
     set_prices(cloud, "CPU_COST=5,IMAGE_COST=1")
     after(cloud, 1)
     expected = [*kept, "2 oneadmin 696 3480", "3 oneadmin 11 35"]

@@ -9,7 +9,7 @@ from oned.model.calls.failures import Failure
 from oned.model.tables import levels
 from oned.resources.vms.schedules import reading, recurrence
 from oned.resources.vms.schedules.model import ScheduledAction
-from tests.oned.resources.support.decisions import ONEADMIN, new_call
+from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
 
 DAILY = {"REPEAT": "0", "DAYS": "0,1,2,3,4,5,6"}
 MADRID = "Europe/Madrid"
@@ -79,8 +79,8 @@ def test_an_unknown_zone_is_refused(name):
         series("2030-01-01", **DAILY, TIME_ZONE=name)
 
 
-def test_no_zone_is_stored_while_the_upgrade_can_be_rolled_back(known):
-    known.write(levels.reached(levels.Level.MAINTENANCE))
+def test_no_zone_is_stored_while_the_upgrade_can_be_rolled_back():
+    known = Known(levels.FLOOR)
     call, blank = new_call(known, ONEADMIN), ScheduledAction(0, 0)
     assert reading.accept(call, blank, vector("2030-09-23 08:00", REPEAT="0", DAYS="1")).days == "1"
     with pytest.raises(Failure, match="days are not those of UTC"):
