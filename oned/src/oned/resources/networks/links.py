@@ -183,7 +183,8 @@ def _set_filtering(
             raise unauthorized(call.caller.uid, f"Only group oneadmin may set {key}", attribute=key)
         if template.get(key) and not stored and not groups.unset_switches(network):
             former_defaults.drop(network, groups.UNFILTERED)
-    if checks.is_yes(template, BRIDGE_FILTERING):
+    was_on = former and checks.is_yes(former.template, BRIDGE_FILTERING)
+    if checks.is_yes(template, BRIDGE_FILTERING) and not was_on:
         call.require(Level.SAFE_DEFAULTS, BRIDGE_FILTERING)
 
 

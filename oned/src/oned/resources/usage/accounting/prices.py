@@ -117,15 +117,17 @@ def record_network(draft: Draft, network: Network) -> None:
     """Store a network's ADDRESS_COST from now on, if it has changed.
 
     Raises:
-        Failure: it has one, and the zone's level cannot store it yet.
+        Failure: it has a new one, and the zone's level cannot store it yet.
     """
     call = draft.call
     price = spans.number(network.template.get(ADDRESS_COST))
-    if price:
-        call.require(CHANGES.level, ADDRESS_COST)
     if call.has(CHANGES.level):
         prices = {ADDRESS_COST: _NUMBER.format(price)} if price else {}
         _change(draft, network.oid, prices, call.now)
+    elif price:
+        former = Network.load(call.reader, network.oid)
+        if not former or spans.number(former.template.get(ADDRESS_COST)) != price:
+            call.require(CHANGES.level, ADDRESS_COST)
 
 
 @WRITTEN.of(Network)
