@@ -35,6 +35,8 @@ CHANGED = {
         r"^alice:\w{6} user.info .*/LOGIN_TOKEN\S*/TOKEN: '(\w{7})\w+' is now '\1\*+'",
     ],
     "0.7": [
+        # The current month's bills go on from their calculation: see test_frozen_objects.py.
+        r"/SHOWBACK\S*/(\w+_COST|R?HOURS): '[\d.]+' is now '[\d.]+'$",
         # ``assert_safe_defaults`` checks what takes the place of each of these.
         # Backup settings that nobody has chosen, or that a job has copied into its VM, are removed.
         r"/VM\S*/BACKUPS/BACKUP_CONFIG/(BACKUP_VOLATILE: 'NO' is now 'YES'|KEEP_LAST: .* None)$",

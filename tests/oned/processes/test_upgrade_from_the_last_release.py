@@ -5,6 +5,7 @@ import threading
 from contextlib import ExitStack, contextmanager
 
 import pytest
+from lxml import etree
 
 from lab import history
 from oned.model.tables.levels import FLOOR, LATEST
@@ -72,6 +73,13 @@ def test_no_call_fails_in_a_rolling_upgrade_with_open_orders(tmp_path, last_rele
         heard = [it for it in members if it["voter"] and (it["last_contact_seconds"] or 0) < 1]
         return len(heard) == 3 and all(zone.status(it).get("initialised") for it in zone.servers)
 
+    def usage(name):
+        with zone.client(Client, name) as client:
+            federated.until(client.is_serving)
+            bills = client.call("vmpool.showback", -2, -1, -1, -1, -1)
+            records = etree.fromstring(client.call("vmpool.accounting", -2, -1, -1))
+        return bills, records.xpath("HISTORY/*[not(*)]/text()")
+
     def replace(name, code):
         writer.turn_to(next(other for other in zone.servers if other != name))
         zone.stop(name)
@@ -79,6 +87,7 @@ def test_no_call_fails_in_a_rolling_upgrade_with_open_orders(tmp_path, last_rele
         zone.start(name, code=code)
         federated.until(is_whole)
         writer.wait_for_writes()
+        assert usage(name) == before
 
     def promote(name):
         with zone.client(Client) as client:
@@ -92,6 +101,7 @@ def test_no_call_fails_in_a_rolling_upgrade_with_open_orders(tmp_path, last_rele
         with zone.client(Client) as client:
             federated.until(client.is_serving)
             client.call("zone.holdlevel", 0, True)
+        before = usage(leader)
         writer = Writer(zone, leader)
         with writer.running():
             replace(first, zones.PRESENT)

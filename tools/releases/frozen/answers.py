@@ -95,12 +95,15 @@ def _leaves(element: Any, path: str = "") -> Iterator[tuple[str, str]]:
     """Yield the path and text of an element and its descendants.
 
     A path tells namesakes apart by their ID, as in ``VM[7]``, or else by their place: ``NIC#1``.
+    A bill has the IDs of its VM and its owner: ``SHOWBACK[7:2]``.
     """
     path = path or f"/{element.tag}"
     yield path, (element.text or "").strip()
     seen: Counter[str] = Counter()
     for child in element:
         oid = child.findtext("ID") or child.findtext("OID")
+        if child.tag == "SHOWBACK":
+            oid = f"{child.findtext('VMID')}:{child.findtext('UID')}"
         name = f"{child.tag}[{oid}]" if oid else child.tag
         yield from _leaves(child, f"{path}/{name}#{seen[name]}".removesuffix("#0"))
         seen[name] += 1
