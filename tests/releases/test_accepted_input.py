@@ -44,7 +44,7 @@ RELEASES = {history.LAST_RELEASE: history.RELEASES[history.LAST_RELEASE]}
 """It has passed this test against the one before it."""
 MANUAL = history.ROOT / "docs" / "reference" / "input-and-output.md"
 
-_FILTERS = "SECURITY_GROUPS|FILTER_(IP|MAC)_SPOOFING|OVS_FILTERING"
+_FILTERS = "SECURITY_GROUPS|FILTER_(IP|MAC)_SPOOFING|(BRIDGE|OVS)_FILTERING"
 _GUARDS = rf"(\w+/)?({_FILTERS}|READONLY|PERSISTENT|FENCE_PASSWORD)"
 _FEATURES = "TM_MAD_SYSTEM|CACHE_ENABLE|NFS_AUTO_ENABLE|REPLICA_HOST|DISK_TYPE|LUKS_SECRET"
 EXCEPTIONS = {
@@ -53,7 +53,11 @@ EXCEPTIONS = {
         rf"{_GUARDS}|GRAPHICS/(RANDOM_)?PASSWD",
         "misspelt|vector",
     ),
-    "`OVS_FILTERING`": ("vn.*", "(AR/)?OVS_FILTERING", "value"),
+    "`BRIDGE_FILTERING` or": ("vn.*", "(AR/)?(BRIDGE|OVS)_FILTERING", "value"),
+    "A network's new security group": (r"vn\..*", "(AR/)?SECURITY_GROUPS", "value|repeated"),
+    "`ADDRESS_COST`": ("vn.*", "(AR/)?ADDRESS_COST", "value"),
+    "A scheduled action's `TIME`": (".*", "SCHED_ACTION/TIME", "value"),
+    "A scheduled action's `TIME_ZONE`": (".*", "SCHED_ACTION/TIME_(ZONE|OF_DAY)", "value|misspelt"),
     "A misspelt quota limit": ("user.quota", ".*", "misspelt"),
     "A group's `USER_QUOTA`": ("group.update", "USER_QUOTA|REQUIRE_SECOND_FACTOR", ".*"),
     "`PERSISTENT`": ("image.*", "PERSISTENT", "value|repeated"),
