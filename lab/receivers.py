@@ -55,6 +55,7 @@ class Webhook:
 
     Attributes:
         status: what it answers. It keeps a request only if that is 200.
+        location: the Location header of its answers, if any.
         open: while this is cleared, it answers nothing.
         paths: of the requests that it has kept.
         beats: the times of those with the method GET.
@@ -65,6 +66,7 @@ class Webhook:
         self.beats: list[float] = []
         self.paths: list[str] = []
         self.status = HTTPStatus.OK
+        self.location = ""
         self.open = threading.Event()
         self.open.set()
         self._server = ThreadingHTTPServer((address, 0), self._handler())
@@ -102,6 +104,8 @@ class Webhook:
                 if hook.status == HTTPStatus.OK:
                     hook._keep(self.path, content)
                 self.send_response(hook.status)
+                if hook.location:
+                    self.send_header("Location", hook.location)
                 self.end_headers()
 
             do_GET = do_POST  # noqa: N815

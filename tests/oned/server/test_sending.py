@@ -73,3 +73,21 @@ async def test_the_machines_own_cas_are_trusted_and_no_others(tmp_path, monkeypa
         assert "certificate is not trusted" in await send(hook.url, MESSAGE)
         monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
         assert await send(hook.url, MESSAGE) == ""
+
+
+@pytest.mark.parametrize("status", [302, 307])
+@pytest.mark.parametrize("message", [MESSAGE, None])
+async def test_a_redirect_to_a_login_page_is_no_delivery(message, status):
+    with Webhook() as proxy, Webhook() as login:
+        proxy.status, proxy.location = status, login.url
+        reason = await send(proxy.url, message)
+    assert ("a redirect" in reason, SECRET in reason, login.paths) == (True, False, [])
+
+
+async def test_no_option_or_missing_target_makes_a_redirect_a_delivery():
+    with Webhook() as proxy, Webhook() as login:
+        proxy.status = HTTPStatus.FOUND
+        assert await send(proxy.url, None) == "it answered with the HTTP status 302"
+        proxy.location = login.url
+        url = f"{proxy.url.replace('http', 'json')}?redirect=yes"
+        assert ("a redirect" in await send(url, MESSAGE), login.paths) == (True, [])

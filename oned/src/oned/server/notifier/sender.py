@@ -13,6 +13,7 @@ import socket
 import ssl
 import sys
 from collections.abc import Iterator, Mapping
+from http import HTTPStatus
 from types import ModuleType
 from urllib.parse import urlsplit
 
@@ -43,6 +44,10 @@ _CAUSES: tuple[tuple[type[BaseException], str], ...] = (
 )
 """The reason for each exception, the most specific first."""
 
+_REDIRECTED = (
+    "it answered with a redirect, which is not followed: give the final URL, or exempt this one"
+    " from the login"
+)
 _INVALID = "the URL has an unknown scheme, or lacks a part that its service needs, or names a file"
 
 
@@ -74,6 +79,8 @@ def _chain(error: BaseException | None) -> Iterator[BaseException]:
 def _explain(error: BaseException | None) -> str:
     """Return the reason for a network error; "" for any other."""
     errors = list(_chain(error))
+    if any(isinstance(it, requests.TooManyRedirects) for it in errors):
+        return _REDIRECTED
     return next((text for kind, text in _CAUSES if any(isinstance(it, kind) for it in errors)), "")
 
 
@@ -96,6 +103,15 @@ def _trust_system() -> None:
 
     wrap(ssl, "create_default_context")
     wrap(urllib3.connection, "create_urllib3_context")
+
+
+def _refuse_redirects() -> None:
+    """Make every redirect in this process raise ``TooManyRedirects``.
+
+    A login page answers 200 too, so success at another URL proves no delivery. Apprise's own
+    setting is not enough: a URL can override it, and some services take a redirect for success.
+    """
+    vars(requests.sessions)["DEFAULT_REDIRECT_LIMIT"] = 0
 
 
 def _as_webhook(url: str) -> str:
@@ -145,13 +161,15 @@ def _notify(url: str, message: Mapping[str, str]) -> str:
 def _beat(url: str) -> str:
     """Request a heartbeat's URL, and return why that failed, or else ""."""
     with requests.get(url, timeout=_TIMEOUT_SECONDS, stream=True) as response:
-        return "" if response.ok else _answered(response.status_code)
+        status = response.status_code
+    return "" if status < HTTPStatus.MULTIPLE_CHOICES else _answered(status)
 
 
 def main() -> None:
     signal.alarm(_LIFETIME_SECONDS)
     job = json.load(sys.stdin)
     _trust_system()
+    _refuse_redirects()
     try:
         reason = _notify(job["url"], job["message"]) if job["message"] else _beat(job["url"])
     except ValueError:
