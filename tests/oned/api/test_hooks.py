@@ -291,8 +291,27 @@ async def test_a_stored_script_runs_in_place_of_a_file(one, run, typed, tmp_path
     assert not list(tmp_path.glob(".hook-*"))
     await store(one, "tell.sh", "echo newer")
     assert await output() == b"newer\n"
+    assert (await typed("onehook", "script-delete", "tell.sh"))[0] != 0
+    assert await output() == b"newer\n"
+    await one("hook.update", 0, "COMMAND=/bin/true", 1)
     assert (await typed("onehook", "script-delete", "tell.sh"))[0] == 0
+    await one("hook.update", 0, "COMMAND=tell.sh", 1)
     assert await output() == b"file\n"
+
+
+@pytest.mark.usefixtures("key")
+async def test_a_script_is_kept_while_any_hook_uses_it(one, database):
+    await store(one, "a", "true")
+    call = "TYPE=api CALL=one.group.allocate"
+    await one("hook.allocate", f'NAME=local {call} COMMAND="./a now"')
+    await one("hook.allocate", "NAME=remote TYPE=state RESOURCE=VM ON=DONE REMOTE=YES COMMAND=a")
+    await one("hook.allocate", f'NAME=other {call} COMMAND="a.sh a"')
+    for oid, users in enumerate(("hooks 0, 1", "hook 1")):
+        with pytest.raises(pyone.OneActionException, match=rf"used by {users}\."):
+            await one("hook.delscript", "a")
+        await one("hook.delete", oid)
+    await one("hook.delscript", "a")
+    assert scripts.ROWS.keys(database) == []
 
 
 @pytest.mark.parametrize(

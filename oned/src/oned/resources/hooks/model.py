@@ -40,6 +40,11 @@ class Hook(PoolObject):
         return f"{get('RESOURCE')}/{get('STATE')}/{get('LCM_STATE')}"
 
     @property
+    def program(self) -> str:
+        """The first word of COMMAND: a path, or the name of a script."""
+        return "".join(self.template.get("COMMAND").split(maxsplit=1)[:1])
+
+    @property
     def is_remote(self) -> bool:
         """Whether the command runs on the host that the event concerns, instead of on the
         leader.

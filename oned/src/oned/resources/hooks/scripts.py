@@ -19,6 +19,7 @@ from oned.model.calls.json_rows import JsonRows
 from oned.model.calls.registry import Registry, string
 from oned.model.common import sealing, verbs
 from oned.model.pools import xml
+from oned.model.tables import rows
 from oned.model.tables.levels import Level
 from oned.resources.hooks import invocation
 from oned.resources.hooks.model import Hook
@@ -27,6 +28,7 @@ SCRIPTS_MAX = 64
 SIZE_MAX = 128 * 2**10
 
 _NAME = re.compile(r"\w[\w.+@-]{0,99}", re.ASCII)
+_HOOKS = rows.search(Hook.KIND.table, "SELECT body FROM hook_pool ORDER BY oid")
 
 
 class Script(msgspec.Struct, frozen=True, kw_only=True):
@@ -61,7 +63,7 @@ def register(registry: Registry) -> None:
             _delete,
             string("name"),
             rights=verbs.needed(Right.CREATE, Hook.KIND),
-            summary="Delete a stored script (not in OpenNebula)",
+            summary="Delete a stored script that no hook uses (not in OpenNebula)",
         )
         registry.read(
             "one.hook.scripts",
@@ -122,13 +124,28 @@ def _set(call: Call, name: str, text: str) -> str:
 
 
 def _delete(call: Call, name: str) -> str:
-    """Delete a stored script, and return its name."""
+    """Delete a stored script, and return its name. Raise ``Failure`` if a hook uses it."""
     call.authorize(create(Hook.KIND))
     if ROWS.get(call.reader, name) is None:
         raise action_error("No such script is stored: see 'onehook script-list'", attribute="name")
+    if users := _users(call, name):
+        raise action_error(
+            f"Cannot delete {name}: it is used by hook{'s' if users[1:] else ''}"
+            f" {', '.join(map(str, users))}. Run 'onehook delete' first, or change COMMAND with"
+            " 'onehook update'",
+            attribute="name",
+        )
     with Draft(call) as draft:
         ROWS.put(draft, name, None)
     return name
+
+
+def _users(call: Call, name: str) -> list[int]:
+    """Return the IDs of the hooks that run the stored script ``name``. On Kubernetes, none does."""
+    if invocation.is_in_pod(call.config):
+        return []
+    hooks = (Hook.parse(str(body)) for (body,) in call.reader.rows(*_HOOKS()))
+    return [hook.oid for hook in hooks if name_of(hook.program) == name]
 
 
 def _list(call: Call) -> str:

@@ -45,7 +45,7 @@ def needs(hooks: Iterable[Hook]) -> list[Need]:
     """
     by_program: dict[str, Need] = {}
     for hook in sorted(hooks, key=lambda candidate: (candidate.is_remote, candidate.oid)):
-        program = "".join(hook.template.get("COMMAND").split(maxsplit=1)[:1])
+        program = hook.program
         is_on_host = hook.is_remote and program.startswith("/")
         if hook.trigger and not is_on_host and _PLAIN.fullmatch(program):
             label = f"hook {hook.oid} ({hook.name[:NAME_LENGTH]})"

@@ -143,5 +143,5 @@ def list_scripts(session: Session) -> None:
 @argument("name")
 @connected
 def delete_script(session: Session, name: str) -> None:
-    """Delete a stored script."""
+    """Delete a stored script that no hook uses."""
     session.call("one.hook.delscript", name)
