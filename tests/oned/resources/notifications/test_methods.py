@@ -3,7 +3,9 @@
 import pytest
 from lxml import etree
 
+from oned.model.audit import describing
 from oned.model.calls.failures import Failure
+from oned.resources.hooks import public
 from oned.resources.notifications import incidents, ledgers, methods, receivers, recording
 from oned.resources.notifications.ledgers import Delivery, Entry, News
 from oned.resources.vms.ha import autostart
@@ -140,3 +142,19 @@ def test_fenced_hosts_and_restarted_vms_are_stored_with_their_cause():
         "VM 0 restarts on kvm-b, since kvm-a is fenced",
         "VM 0 restarts, since host kvm-b has rebooted",
     )
+
+
+@pytest.mark.parametrize("verb", ["set", "test", "del"])
+@pytest.mark.parametrize("name", [URL, URL.removeprefix("https://"), "s3cr3t@example.org", "chat"])
+def test_only_a_valid_name_reaches_logs_records_and_events(verb, name):
+    method = METHODS.get(f"one.zone.{verb}receiver")
+    record = describing.build_record(
+        ONEADMIN, method, (0, name), now=0, stored=lambda *_: None, error="refused"
+    )
+    shown = (
+        name in str(method.loggable([0, name], 99)),
+        name in str(record),
+        public.shows(method.parameters[1], name),
+    )
+    assert shown == (name == "chat",) * 3
+    assert method.loggable([name], 99) == ["****"]

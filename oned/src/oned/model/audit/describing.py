@@ -136,8 +136,7 @@ def build_record(
     subjects, changes, omitted = comparing.compare(named, statements, stored, call)
     parameters = {}
     for at, name in plan.kept:
-        if at < count:
-            value = arguments[at]
+        if at < count and not plan.parameters[at].hides(value := arguments[at]):
             parameters[name] = value[:TEXT_MAX] if isinstance(value, (str, tuple)) else value
     details = _ENCODER.encode(
         Details(

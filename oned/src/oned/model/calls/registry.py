@@ -4,6 +4,7 @@ Each resource's module registers its methods here; ``oned.api.dispatcher`` reads
 declaration and knows no method by name. Introspection is answered from the same declarations.
 """
 
+import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -54,6 +55,8 @@ class Parameter:
     Attributes:
         is_template: the handler gets a ``TemplateArgument``. Only for methods that write.
         most: characters of a string. The codec limits all arrays alike.
+        form: what a valid string looks like, if any other may be a misplaced secret. The handler
+            does the refusing.
     """
 
     name: str
@@ -62,10 +65,17 @@ class Parameter:
     secret: bool = False
     is_template: bool = False
     most: int = LENGTH_MAX
+    form: re.Pattern[str] | None = None
 
     @property
     def is_required(self) -> bool:
         return self.default is REQUIRED
+
+    def hides(self, value: object) -> bool:
+        """Return True if ``value`` must stay out of logs, audit records and events."""
+        if self.secret or not isinstance(value, str):
+            return self.secret
+        return self.type is not Type.STRING or bool(self.form and not self.form.fullmatch(value))
 
 
 def string(name: str, *, secret: bool = False, most: int = LENGTH_MAX) -> Parameter:
@@ -181,7 +191,7 @@ class Method:
         shown: list[object] = []
         for position, value in enumerate(values):
             is_known = position < len(self.parameters)
-            if not is_known or self.parameters[position].secret:
+            if not is_known or self.parameters[position].hides(value):
                 shown.append("****")
             else:
                 shown.append(value[:length] if isinstance(value, str) else value)

@@ -155,7 +155,7 @@ def _shown(view: Call, parameter: Parameter, sent: Any, parsed: Any) -> Any:
     entirely if that is impossible or it has a second factor's secret.
     """
     if not isinstance(parsed, TemplateArgument):
-        return HIDDEN if parameter.secret else sent
+        return HIDDEN if parameter.hides(sent) else sent
     # Use the secret attributes of all resources: one.template.instantiate, for example, carries a
     # VM's attributes.
     lists = (*view.config.encrypted_attributes.values(), *ALWAYS_ENCRYPTED.values())

@@ -98,6 +98,6 @@ def _is_listed(root: str, path: str) -> bool:
 
 def shows(parameter: Parameter, value: object) -> bool:
     """Return True if a call's argument may be published: a number, a name or a VM's action."""
-    return not parameter.secret and (
+    return not parameter.hides(value) and (
         not isinstance(value, str) or parameter.name in _TEXT_PARAMETERS
     )

@@ -23,6 +23,7 @@ TEST_QUERY = "test-receiver"
 
 _RIGHTS = ("group oneadmin",)
 _SOURCE_LENGTH = 100
+_NAME = Parameter("name", Type.STRING, form=receivers.NAME)
 
 
 class Test(TypedDict):
@@ -43,7 +44,7 @@ def register(registry: Registry) -> None:
         registry.write(
             "one.zone.setreceiver",
             _set,
-            *(integer("id"), string("name"), string("url", secret=True, most=receivers.URL_LENGTH)),
+            *(integer("id"), _NAME, string("url", secret=True, most=receivers.URL_LENGTH)),
             Parameter("heartbeat", Type.BOOLEAN, default=False),
             Parameter("source", Type.STRING, default="", most=_SOURCE_LENGTH),
             when_disabled=True,
@@ -55,7 +56,7 @@ def register(registry: Registry) -> None:
         registry.write(
             "one.zone.testreceiver",
             _test,
-            *(integer("id"), string("name")),
+            *(integer("id"), _NAME),
             when_disabled=True,
             rights=_RIGHTS,
             summary="Send a test to a receiver (not in OpenNebula)",
@@ -63,7 +64,7 @@ def register(registry: Registry) -> None:
         registry.write(
             "one.zone.delreceiver",
             _remove,
-            *(integer("id"), string("name")),
+            *(integer("id"), _NAME),
             when_disabled=True,
             rights=_RIGHTS,
             summary="Remove a receiver (not in OpenNebula)",

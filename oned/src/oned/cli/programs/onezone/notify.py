@@ -33,7 +33,7 @@ def add(session: Session, name: str, url: str | None, *, heartbeat: bool) -> Non
         onezone notify add chat https://hooks.slack.com/services/T0000/B0000/XXXX
         onezone notify add alive https://hc-ping.com/UUID --heartbeat
     """
-    if "://" in name:  # The server would write a name to its log.
+    if "://" in name:  # Or it would ask for the URL that was just given.
         raise CommandError("Give the receiver a name first: onezone notify add NAME URL")
     if url is None:
         is_typed = sys.stdin.isatty()
