@@ -8,7 +8,7 @@ from oned.fitness import impairments, problems
 from oned.fitness.overview import Overview, Server, Shown, State
 from oned.resources.notifications import incidents, messages
 from oned.resources.notifications.incidents import Incident
-from oned.resources.notifications.ledgers import Delivery, Ledger
+from oned.resources.notifications.ledgers import Delivery, Entry, Ledger, News, Tally
 from oned.resources.notifications.watch import Watch
 from oned.resources.problems.affected import Affected, summarize
 
@@ -112,7 +112,8 @@ def zone():
 def test_a_killed_leader_is_one_message_and_its_return_another(zone):
     zone.kill("s0")
     message = zone.one()
-    assert message.title == "[prod] s0 is down, fenced or cut off (and 2 more)"
+    assert message.title.startswith("[prod] One more failure stops the zone")
+    assert message.title.endswith("(and 2 more)")
     assert message.tone == "failure"
     for part in ("s0 is down", "What to do: Start it", "s1 has taken over", "cloud.example.org"):
         assert part in message.body
@@ -294,3 +295,36 @@ def test_endless_incidents_are_few_messages_that_count_them_all(zone):
     zone.run(1900)
     assert len(zone.sent) <= 5
     assert zone.ledger.incidents[incidents.RESTARTED].told == 360
+
+
+def test_the_gravest_problem_comes_first(zone):
+    missing = Shown.of(impairments.HOOK_SCRIPT.found("cannot run hook 1"))
+    zone.impairments = dict.fromkeys(NAMES, (missing,))
+    zone.report(BACKUP)
+    zone.kill("s0")
+    message = zone.one()
+    first, second, *_ = message.body.split("\n\n")
+    assert message.title.startswith("[prod] One more failure stops the zone")
+    assert first.startswith("Critical: One more failure")
+    assert second.startswith("Problem: s0 is down")
+
+
+MINOR = tuple(Entry(name="backup", server=f"s{it}", text="Minor") for it in range(20))
+GRAVE = Entry(name="no_quorum", is_critical=True, text="Grave")
+FAILOVER = {incidents.FAILOVER: Tally(1, 0, ("Elected",))}
+FENCED = {incidents.FENCED: Tally(1, 0, ("Fenced",))}
+
+
+@pytest.mark.parametrize(
+    ("news", "subject", "tone"),
+    [
+        (News(begun=MINOR, changed=(GRAVE,)), "Grave", "failure"),
+        (News(ended=MINOR, incidents=FAILOVER | FENCED), "Fenced", "warning"),
+        (News(ended=MINOR, incidents=FAILOVER), "Elected", "warning"),
+        (News(ended=(*MINOR, GRAVE), incidents=FAILOVER), "Ended: Grave", "success"),
+    ],
+)
+def test_the_gravest_news_gives_the_title_and_is_never_cut_off(news, subject, tone):
+    message = messages.write(news, messages.Origin("prod", "", "s0"))
+    assert message.title.startswith(f"[prod] {subject} (and")
+    assert (message.tone, subject in message.body) == (tone, True)

@@ -258,17 +258,11 @@ def _is_leaderless(change: _Change) -> bool:
     return isinstance(change.value, Entry) and change.value.name in _LEADERLESS
 
 
-def _rank(entry: Entry) -> tuple[bool, bool, str]:
-    """Return the key that sorts causes before their consequences, and then by severity."""
-    return entry.name in _OF_ABSENCE, not entry.is_critical, entry.key
-
-
 def _news(changes: list[_Change]) -> News:
     """Return the content of a message with these changes."""
 
     def entries(part: str) -> tuple[Entry, ...]:
-        found = (it.value for it in changes if it.part == part and isinstance(it.value, Entry))
-        return tuple(sorted(found, key=_rank))
+        return tuple(it.value for it in changes if it.part == part and isinstance(it.value, Entry))
 
     return News(
         begun=entries("begun"),
