@@ -112,7 +112,7 @@ def test_a_tenant_and_an_administrator_each_get_their_own_advice(demo, visit):
     nora.go("", "Make the VM smaller")
     expect(nora.page.locator(".problems").get_by_role("link", name="huge")).to_be_visible()
     admin = visit(demo.url, demo.session)
-    admin.go("", "Add or enable a host")
+    admin.go("", "Provide what is missing")
     admin.page.get_by_role("link", name="Show these VMs").click()
     admin.sees("Its host has no fence device")
 

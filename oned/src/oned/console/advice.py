@@ -16,6 +16,8 @@ _FOR_ADMINISTRATORS = {
     problems.HOST_FIREWALL: "Repair the cause, which the host's VMs show. Loading is retried.",
     problems.HOST_NOT_EMPTIED: "Open the host, repair the causes and flush it again, or enable it.",
     problems.VM_BLOCKED: "Repair the cause, or set the VM's restart policy to wait for its host.",
+    problems.VM_OVER_QUOTA: "Raise this quota of the VM's owner or group, or free some of it.",
+    problems.VM_UNPLACED: "Provide what is missing, or change what the VM asks for.",
 }
 """Replacements for the remedies that name a command which a page makes unnecessary."""
 
@@ -31,6 +33,7 @@ _FOR_TENANTS = {
     " schedule, or ask an administrator.",
     problems.VM_FAILED: "Read the cause in the VM's Activity. Retry if its page offers that, or"
     " ask an administrator.",
+    problems.VM_OVER_QUOTA: "Free some of this quota, or ask an administrator to raise it.",
     problems.VM_SCHEDULES: "Read the cause in the VM's Activity, or delete the action.",
     problems.VM_UNPLACED: "Make the VM smaller, terminate another, or ask an administrator.",
 }

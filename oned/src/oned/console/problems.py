@@ -34,6 +34,7 @@ _FILTERS = {
     problems.HOST_OFFLINE: "?group=offline",
     problems.VM_FAILED: "?group=failed",
     problems.VM_UNPLACED: "?group=waiting",
+    problems.VM_OVER_QUOTA: "?group=waiting",
     problems.IMAGE_ERROR: "?group=error",
 }
 _ON_OTHER_PAGES = {

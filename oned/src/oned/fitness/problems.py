@@ -714,7 +714,17 @@ VM_UNPLACED = Problem(
     Severity.NOTICE,
     Subject.OBJECTS,
     "The scheduler finds no place for a pending VM",
-    "Add or enable a host, free capacity, or change what the VM asks for.",
+    "'onevm why ID' names the cause. Provide the host, capacity, address or right that is missing,"
+    " or change what the VM asks for.",
+)
+
+VM_OVER_QUOTA = Problem(
+    "vm_over_quota",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "A pending VM would exceed a quota on a system datastore, a cluster or a network",
+    "'onevm why ID' names the quota. Raise it with 'oneuser quota' or 'onegroup quota', or free"
+    " some of it.",
 )
 
 VM_SCHEDULES = Problem(

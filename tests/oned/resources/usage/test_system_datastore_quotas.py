@@ -8,7 +8,11 @@ from oned.model.calls.data_migrations import DECLARED, PROGRESS
 from oned.model.calls.failures import Failure
 from oned.model.tables import levels
 from oned.model.tables.levels import Level
-from tests.oned.resources.support.decisions import ALICE
+from oned.resources.problems import guests
+from oned.resources.problems.affected import summarize
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import scheduling
+from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.fencing_zone import LOCAL, SHARED, A, B
 from tests.oned.resources.support.scheduling_zone import Zone, parse
 
@@ -83,6 +87,29 @@ def test_the_scheduler_knows_which_datastore_has_no_room(zone):
     limit(zone, SHARED, 50)
     vm = zone.create(f'{DISK} SCHED_DS_REQUIREMENTS="ID={SHARED}"')
     assert "quota" in " ".join(zone.why(vm))
+
+
+def test_a_vm_that_waits_for_a_quota_is_listed_with_that_cause(zone):
+    def deploy(oid):
+        call, offers = new_call(zone.known, ONEADMIN), zone.offers()
+        batch = scheduling.Batch(offers, scheduling.screen(call, oid, offers))
+        batch.add(call, oid)
+        zone.known.decide(scheduling.carry_out, oid, batch.placements[oid])
+
+    limit(zone, SHARED, 50)
+    blocked = zone.create(f'{DISK} SCHED_DS_REQUIREMENTS="ID={SHARED}"')
+    homeless = zone.create('SCHED_REQUIREMENTS="ID=99"')
+    for _ in range(2):  # The deployment refuses the first attempt, and the choice the second.
+        for oid in (blocked, homeless):
+            with pytest.raises(Failure) as refused:
+                deploy(oid)
+            zone.known.decide(scheduling.explain, oid, refused.value.text)
+        over, other = (
+            summarize(list(guests.of_vm_state(None, Vm.load(zone.known, oid).body())))
+            for oid in (blocked, homeless)
+        )
+        assert (over.name, other.name) == ("vm_over_quota", "vm_unplaced")
+        assert ("a quota" in over.detail, "oneuser quota" in over.remedy) == (True, True)
 
 
 def test_existing_vms_count_once_whatever_they_do_during_the_migration(zone):

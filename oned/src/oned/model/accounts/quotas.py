@@ -6,6 +6,7 @@ a list of cluster IDs, or empty for the entire zone. The XML has one section for
 items. A limit of -1 means the default, and -2 unlimited.
 """
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
@@ -22,6 +23,9 @@ from oned.template.schema import InvalidAttribute, Repeated, Schema, refusal
 
 USE_DEFAULT = "-1"
 UNLIMITED = "-2"
+
+EXCESS = re.compile(r"limit of \S+ reached for \w+ quota in ")
+"""Finds ``Need.refusal`` in a stored message."""
 
 ITEMS_MAX = 2048
 """Datastores, networks, images and clusters with limits, in one set of quotas."""

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from oned.fitness import problems
+from oned.model.accounts import quotas
 from oned.model.calls.call import Call
 from oned.model.common import former_defaults
 from oned.model.pools.objects import PoolObject
@@ -44,7 +45,11 @@ def of_vm_state(_call: Call, body: str) -> Iterator[Affected]:
         cause = _ERROR.text(body)[:CAUSE_LENGTH]
         yield Affected(problems.VM_FAILED, "vm", oid, "has failed", cause)
     elif state is State.PENDING and (cause := _SCHED_MESSAGE.text(body)[:CAUSE_LENGTH]):
-        yield Affected(problems.VM_UNPLACED, "vm", oid, "cannot be placed", cause)
+        if quotas.EXCESS.search(cause):
+            text = "cannot be placed: it would exceed a quota"
+            yield Affected(problems.VM_OVER_QUOTA, "vm", oid, text, cause)
+        else:
+            yield Affected(problems.VM_UNPLACED, "vm", oid, "cannot be placed", cause)
 
 
 def of_vm_schedules(call: Call, body: str) -> Iterator[Affected]:
