@@ -96,6 +96,9 @@ async def test_a_killed_leader_and_a_lost_quorum(night):
     zone = night.zone
     await zone.kill(leader := await zone.leader())
     await night.one(f"{leader} is down", f"has taken over from {leader}", "What to do")
+    assert "One more failure stops the zone" in night.hook.messages[-1].title
+    for verb in ("test", "remove"):  # The fixture searches all files for the URL.
+        assert (await night.notify(verb, night.hook.url))[0] == 255
     await zone.start(leader)
     await night.one(f"Ended: {leader} is down")
 
@@ -199,3 +202,19 @@ def test_a_restored_copy_is_silent_until_it_is_activated(tmp_path):
         assert len(monitor.beats) == beats
         copy.run("onezone", "activate", 0)
         until(lambda: len(monitor.beats) > beats, "its own heartbeat")
+
+
+def test_a_restore_names_the_receivers_that_return(tmp_path):
+    machine = Machine(tmp_path / "zone")
+    with Webhook() as hook, machine.serving():
+        machine.run("onedb", "backup", tmp_path / "none.bck")
+        machine.run("onezone", "notify", "add", "chat", hook.url)
+        machine.run("onezone", "notify", "add", "alive", hook.url, "--heartbeat")
+        machine.run("onedb", "backup", tmp_path / "both.bck")
+        machine.run("onezone", "notify", "remove", "chat")
+    restore = ("onedb", "restore", "--first-server", "--force")
+    for options in (["--dry-run"], []):
+        report = machine.run(*restore, tmp_path / "both.bck", *options)
+        assert "active: alive (heartbeat), chat (http)." in report
+        assert SECRET not in report
+    assert "No receiver of notifications" in machine.run(*restore, tmp_path / "none.bck")

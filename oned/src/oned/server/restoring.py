@@ -30,6 +30,8 @@ from oned.model.observed import Observed
 from oned.model.tables import attributes, orders
 from oned.model.tables.entry import Change
 from oned.model.zones import LOCAL_ZONE
+from oned.resources.notifications import receivers
+from oned.resources.notifications.receivers import Receiver
 from oned.resources.zone.restores import federated, precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.precautions import Findings
@@ -58,6 +60,7 @@ class Outcome:
         time_us: of the last change that was replayed; 0 if none was.
         warnings: later copies of the zone that could not be read, and a wrong ``one_key``.
         federation: what the restore does there; nothing for a zone that stands alone.
+        receivers: of notifications; None for a copy that will get its data from a leader.
     """
 
     header: Header | None = None
@@ -68,6 +71,7 @@ class Outcome:
     findings: Findings = field(default_factory=Findings)
     warnings: list[str] = field(default_factory=list)
     federation: list[str] = field(default_factory=list)
+    receivers: list[Receiver] | None = None
 
 
 class Rollback(Enum):
@@ -171,7 +175,9 @@ def restore(
         if rebuild is None:
             if not store.configurations()[-1][1].members:  # A solo server leads it at once.
                 outcome.federation = federated.notes(own, _later_membership(former, Future()))
+                outcome.receivers = receivers.ROWS.values(store)
             return
+        outcome.receivers = receivers.ROWS.values(store)
         if as_standby:
             rebuild(store, _standby_change(source, store, outcome))
         elif standby.read(store) is not None:  # it stays one, and takes precautions when promoted
@@ -225,6 +231,7 @@ def rebuild_in_place(
     with closing(Store(database)) as store:
         store.apply_all()
         outcome = Outcome(zone_id=membership.zone_id(store), index=store.state.applied)
+        outcome.receivers = receivers.ROWS.values(store)
         also = Change()
         if standby.read(store) is None:  # A standby catches up from its archive instead.
             outcome.federation = federated.notes(membership.read(store), membership.ALONE)

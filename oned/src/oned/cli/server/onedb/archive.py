@@ -14,6 +14,7 @@ from oned.cli.server.onedb.group import onedb, recovery_key_option, scratch_opti
 from oned.cli.server.options import config_option
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
+from oned.resources.notifications.receivers import Receiver
 from oned.server.restoring import Outcome
 from oned.storage.archive import replay, timestamps
 from oned.storage.archive.catalog import History, Run
@@ -116,8 +117,21 @@ def _window(history: History, run: Run) -> dict[str, Any]:
     }
 
 
+def _describe_receivers(receivers: list[Receiver]) -> str:
+    """Return the line that says which receivers are in force, without their URLs."""
+    if not receivers:
+        return "No receiver of notifications is in force. Add one with 'onezone notify add'."
+    names = sorted(
+        f"{it.name} ({'heartbeat' if it.is_heartbeat else it.scheme})" for it in receivers
+    )
+    return (
+        f"Receivers in force once the zone is active: {', '.join(names)}. They have the URLs of the"
+        " restored data: repeat any later 'onezone notify add' or 'onezone notify remove'."
+    )
+
+
 def describe(outcome: Outcome) -> Iterator[str]:
-    """Yield the lines of a restore's report: warnings, where it ended, and what it held back."""
+    """Yield the lines of a restore's report: warnings, its end, what waits, and who is notified."""
     for warning in outcome.warnings:
         yield f"Warning: {warning}"
     if outcome.history:
@@ -135,4 +149,6 @@ def describe(outcome: Outcome) -> Iterator[str]:
     ):
         if ids:
             yield f"{heading}: {', '.join(map(str, ids))}"
+    if outcome.receivers is not None:
+        yield _describe_receivers(outcome.receivers)
     yield from outcome.federation
