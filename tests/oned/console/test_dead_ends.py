@@ -1,8 +1,11 @@
 """Advice suits its reader, and Activity shows what users did."""
 
+import re
+
 import pytest
 
 from oned.console import advice
+from oned.console.problems import of_zone
 from oned.fitness import problems
 from tests.oned.console.browser import submit
 
@@ -16,6 +19,17 @@ def test_a_tenant_is_never_sent_to_a_command_or_a_host(problem):
     remedy = advice.remedy(problem, is_admin=False)
     assert "'one" not in remedy
     assert "host" not in remedy
+
+
+@pytest.mark.parametrize(
+    "problem", [problems.GATEWAY_DOWN, problems.GATEWAY_STANDBY, problems.FORMER_DEFAULTS]
+)
+def test_an_administrator_is_sent_to_pages_and_not_to_commands(problem):
+    concern = problems.concern_of(problem.found("Network 3 has it"), "")
+    shown = of_zone([concern], [])
+    (entry,) = shown["problems"] + shown["notices"]
+    assert entry["remedy"] == advice.remedy(problem, is_admin=True)
+    assert not re.search(r"\bone(?!zone manual)[a-z]+ |\bID\b", entry["remedy"])
 
 
 async def test_sharing_with_one_user_is_in_the_vms_activity(admin, alice, one, vm):

@@ -1,5 +1,7 @@
 """A tenant's private network, its gateway and its forwards, over HTTP."""
 
+import asyncio
+
 import pytest
 
 from tests.console import words
@@ -40,6 +42,23 @@ async def test_a_name_is_enough_for_a_network_with_a_way_out(admin, alice, backe
     assert (await shown(admin, "gateway", backend))["hosts"] == []
     network = await shown(alice, "network", backend)
     assert (network["gateway"], network["mask"]) == ("10.0.0.1", "255.255.255.0")
+
+
+async def test_a_gateways_problem_links_to_its_network(admin, alice, backend):
+    async def entry(browser):
+        while True:
+            attention = (await shown(browser, "overview"))["attention"]
+            if found := [it for it in attention if it["problem"] == "gateway_down"]:
+                return found[0]
+            await asyncio.sleep(0.1)
+
+    async with asyncio.timeout(30):
+        for_admin, for_alice = await entry(admin), await entry(alice)
+    for it in (for_admin, for_alice):
+        assert (it["path"], it["name"]) == (f"networks/{backend}", "The gateway of backend")
+        assert "'one" not in it["remedy"]
+    assert "No further host" in for_admin["detail"]
+    assert not for_alice["detail"]
 
 
 async def test_a_gateway_is_added_changed_and_deleted(alice, offered):

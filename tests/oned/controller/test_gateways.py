@@ -258,6 +258,9 @@ def test_a_gateway_leaves_a_host_that_cannot_run_it(idle):
     assert idle.zone.shown("vrouter", 0, "//HOST[ROLE='FAILED']/REASON") == [
         "keepalived is missing"
     ]
+    for_tenant = idle.zone.call("vrouter.info", 0, False, caller=ALICE)
+    assert "keepalived" not in for_tenant
+    assert for_tenant.count("ask an administrator") == 1
     idle.machines[0].is_broken = idle.machines[1].is_broken = False
     idle.settle(seconds=70)
     assert sorted(idle.roles().values()) == ["ACTIVE", "STANDBY"]

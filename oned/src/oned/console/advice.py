@@ -5,13 +5,21 @@ A problem's own remedy is written for an administrator at the command line.
 
 from oned.fitness import problems
 from oned.fitness.problems import Problem
+from oned.manual import cite
 
 _ASK = "Only an administrator can repair this."
 _RETRY_JOB = "Open the job, repair the cause that it shows, and run it again."
+_REPAIR_GATEWAY = (
+    "Open the gateway's network, and repair the cause that it shows, or enable or add a host."
+)
 
 _FOR_ADMINISTRATORS = {
     problems.BACKUP_JOBS: _RETRY_JOB,
     problems.DATASTORE_ERROR: "Open the datastore, and repair the cause that it shows.",
+    problems.FORMER_DEFAULTS: "Power off and start a VM. For a network or security group, check"
+    f" what its guests depend on, and then end the defaults ({cite('networks#former-defaults')}).",
+    problems.GATEWAY_DOWN: _REPAIR_GATEWAY,
+    problems.GATEWAY_STANDBY: _REPAIR_GATEWAY,
     problems.HOST_DOWN: "Open the host, and repair the cause that it shows, or set it offline.",
     problems.HOST_FIREWALL: "Repair the cause, which the host's VMs show. Loading is retried.",
     problems.HOST_NOT_EMPTIED: "Open the host, repair the causes and flush it again, or enable it.",

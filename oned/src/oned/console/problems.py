@@ -14,6 +14,7 @@ from oned.console.viewer import Viewer
 from oned.fitness import problem_list, problems
 from oned.fitness.problems import Concern
 from oned.resources.problems.affected import ALL_HOSTS, Affected
+from oned.resources.vm_sets.vrouters.gateway_rows import GATEWAYS
 
 NAMED = 5
 """Objects that are named for one problem. Further ones are counted."""
@@ -28,6 +29,7 @@ _PAGES = {
     "vnet": "networks",
     "backupjob": "backupjobs",
     "secgroup": "secgroups",
+    "vrouter": "networks",
 }
 _FILTERS = {
     problems.HOST_DOWN: "?group=error",
@@ -40,7 +42,6 @@ _FILTERS = {
 _ON_OTHER_PAGES = {
     problems.VM_BLOCKED.name: {
         "text": "Some VMs would not restart if their host failed.",
-        "remedy": advice.remedy(problems.VM_BLOCKED, is_admin=True),
         "link": {"path": "availability?group=blocked", "label": "Show these VMs"},
     }
 }
@@ -66,11 +67,18 @@ def of_zone(concerns: Iterable[Concern], reports: Sequence[Mapping[str, Any]]) -
                 "failover": concern.failover,
                 "runbook": _runbook(concern, by_name.get(concern.server)),
                 "text": f"{concern.text}.",
-                "remedy": concern.remedy,
+                "remedy": _remedy(concern),
             }
             | _ON_OTHER_PAGES.get(concern.name, {})
         )
     return shown
+
+
+def _remedy(concern: Concern) -> str:
+    """Return the console's advice to administrators, unless the concern has a remedy of its own."""
+    problem = problems.ALL.get(concern.name)
+    is_general = problem is not None and concern.remedy == problem.remedy
+    return advice.remedy(problem, is_admin=True) if problem and is_general else concern.remedy
 
 
 def _runbook(concern: Concern, report: Mapping[str, Any] | None) -> str:
@@ -112,6 +120,9 @@ async def of_objects(
         labels = names.labels(first.noun, (entry.oid for entry in visible_entries[:NAMED]))
         for entry in visible_entries[:NAMED]:
             name = labels.get(entry.oid) or f"#{entry.oid}"
+            if first.noun == "vrouter":
+                items.append(_gateway_item(viewer, names, entry, name, remedy))
+                continue
             if first.noun == "backupjob":
                 name = f"The backup job {name}"
             elif first.noun == "hook":
@@ -123,6 +134,21 @@ async def of_objects(
                 _item(rest, page + _FILTERS.get(first.problem, ""), f"{more:,} more", remedy)
             )
     return items
+
+
+def _gateway_item(
+    viewer: Viewer, names: Names, affected: Affected, name: str, remedy: str
+) -> dict[str, Any]:
+    """Return the entry for the gateway ``name``, with a link to its network's page, which shows it.
+
+    Only administrators get the cause, which quotes its hosts.
+    """
+    row = GATEWAYS.get(viewer.call().reader, affected.oid)
+    if not viewer.caller.is_admin:
+        affected = affected._replace(cause="")
+    if row and (network := names.of("vnet", row.network_id)):
+        return _item(affected, f"networks/{row.network_id}", f"The gateway of {network}", remedy)
+    return _item(affected, "", f"The gateway {name}", remedy)
 
 
 def _item(affected: Affected, path: str, name: str, remedy: str) -> dict[str, Any]:

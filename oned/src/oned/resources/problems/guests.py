@@ -10,7 +10,7 @@ from oned.model.pools.objects import PoolObject
 from oned.model.pools.paths import BodyFields, BodyPath
 from oned.model.vm_states import State
 from oned.resources.clusters import Cluster
-from oned.resources.hosts import gateway_placements
+from oned.resources.hosts import gateway_placements, outlines
 from oned.resources.hosts.gateway_placements import PLACEMENTS, Role
 from oned.resources.images import model as images
 from oned.resources.networks.lease_rows import StoredLeases
@@ -121,8 +121,7 @@ def of_vm_console(_call: Call, body: str) -> Iterator[Affected]:
     """Yield a problem if others can open a running VM's console until its next boot."""
     if reason := consoles.exposure(body):
         oid = _HEAD.read(body)[0]
-        cause = f"{reason} Run onevm poweroff {oid}, and then onevm resume {oid}."
-        yield Affected(problems.FORMER_DEFAULTS, "vm", oid, "has an exposed console", cause)
+        yield Affected(problems.FORMER_DEFAULTS, "vm", oid, "has an exposed console", reason)
 
 
 def of_gateway(call: Call, body: str) -> Iterator[Affected]:
@@ -132,7 +131,7 @@ def of_gateway(call: Call, body: str) -> Iterator[Affected]:
         return
     rows = [it for it in PLACEMENTS.find(call.reader, router_id=oid) if not it.is_leaving]
     faults = [
-        f"Host {it.host_id}: {it.reason or 'It does not answer'}."
+        f"Host {_host_name(call, it.host_id)}: {it.reason or 'It does not answer'}."
         for it in rows
         if it.reason or it.duty == Role.UNKNOWN
     ]
@@ -150,6 +149,12 @@ def of_gateway(call: Call, body: str) -> Iterator[Affected]:
         )
     elif any(it.is_ready and it.reason for it in rows):
         yield Affected(problems.GATEWAY_STANDBY, "vrouter", oid, "lacks its latest settings", cause)
+
+
+def _host_name(call: Call, oid: int) -> str:
+    """Return a host's name, or its ID if it is deleted."""
+    host = outlines.load(call.reader, oid)
+    return host.name if host else str(oid)
 
 
 def of_network(call: Call, body: str) -> Iterator[Affected]:

@@ -116,7 +116,7 @@ def test_the_former_owners_password_is_a_problem_until_a_boot_replaces_it(cloud,
     cloud.admin("vm.chown", 0, ONEADMIN.uid, -1)
     assert password(cloud, decrypt=True) == former
     cloud.admin("vm.updateconf", 0, TemplateArgument.parse("FEATURES = [ACPI = YES]"), 1)
-    assert exposure(cloud).startswith("A former owner knows its password. Run onevm poweroff 0")
+    assert exposure(cloud) == "A former owner knows its password."
     cloud.admin("vm.chown", 0, ALICE.uid, -1)
     assert former != restart(cloud)["passwd"] == password(cloud, decrypt=True)
     assert not exposure(cloud)

@@ -26,12 +26,15 @@ def show_all(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
 
 
 def _host(call: Call, row: Placement) -> str:
-    """Render a gateway's role on one host."""
+    """Render a gateway's role on one host.
+
+    As for a VM, its users see the host's name, but not the host's own faults, whose text may quote
+    the networks of other tenants.
+    """
     host = outlines.load(call.reader, row.host_id)
     name = host.name if host else ""
-    return xml.record(
-        "HOST", {"ID": row.host_id, "NAME": name, "ROLE": row.duty, "REASON": row.reason}
-    )
+    reason = row.reason if call.caller.is_admin or not row.reason else "ask an administrator"
+    return xml.record("HOST", {"ID": row.host_id, "NAME": name, "ROLE": row.duty, "REASON": reason})
 
 
 def forward(row: Forward) -> str:
