@@ -29,6 +29,35 @@ _MARKERS = {
 _EVERYWHERE = ("--help", "--version")
 _EXCEPTIONS_SHARE = 0.1
 
+_RULES = """\
+## Repeated options
+
+Repeating `--filter`, `--list`, `--disk`, `--nic` or a similar list adds to that list.
+Giving two different values to an option that takes only one is an error.
+
+## Filters
+
+A condition of `--filter` is a column, one of `=`, `!=`, `<`, `<=`, `>`, `>=` and `~`, and a value.
+A row must meet all conditions, or with `--operator or`, one of them.
+
+| Column | Value | Examples |
+|---|---|---|
+| number | a decimal number | `ID>=10`, `CPU<0.5` |
+| size | with `K`, `M`, `G` or `T`, or else in the API's unit | `MEM>1G`, `MEM>1024` |
+| usage, such as `2 / 8` | the used amount, or a percentage | `VMS>5`, `ALLOCATED_MEM>80%` |
+| percentage | a number, with or without `%` | `AVAIL<10%` |
+| time | a local date, and optionally `hh:mm[:ss]` | `REGTIME<2026-12-31`, `LAST>01/09 14:00` |
+| duration | with `d`, `h`, `m` or `s` | `TIME>2d12h` |
+| text | compared exactly, and ordered by character | `NAME=007`, `STAT!=runn` |
+
+- `<`, `<=`, `>` and `>=` use the exact value. A cell without one, shown as `-`, does not match.
+- `=` also matches what the cell shows, as in `SIZE=2.9G` and `END_TIME=-`.
+  With a date, it matches the entire day. A date without a year is in the current one.
+- `~` looks for the value in the cell's text.
+- With `--numeric`, a number for `USER` or `GROUP` is an ID.
+- A value that does not suit its column is an error, such as `MEM>lots`, `TIME>5` or `NAME>5`.
+"""
+
 
 @dataclass(frozen=True)
 class OptionSet:
@@ -71,7 +100,7 @@ class CommandPages:
         for each in self._sets:
             parts.append(f"### {each.title[0].upper()}{each.title[1:]}\n")
             parts.append(_option_list(each.records))
-        return "\n".join(parts)
+        return "\n".join([*parts, _RULES])
 
     def build_program(self, name: str) -> str:
         """Return a program's page, on which links to the index replace the common options."""

@@ -34,8 +34,11 @@ async def test_names_and_filters(typed, monkeypatch, can_find):
     assert "VM named we not found" in (await typed("onevm", "show", "we"))[2]
     assert await listed("-f", "NAME=web,USER=oneadmin,STAT=hold") == ["0"]
     assert await listed("-f", "HOST=none") == []
+    assert await listed("-f", "NAME=1") == []
+    assert await listed("-f", "NAME=1.0") == ["2"]
+    assert await listed("-n", "-f", "USER=0", "-f", "GROUP=0") == ["0", "1", "2"]
+    assert await listed("-n", "-f", "USER=3") == []
     assert ("one.vmpool.info" not in methods) == can_find
-    assert await listed("-f", "NAME=1") == ["2"]
     assert await listed("-f", "HOST=") == ["0", "1", "2"]
     assert await listed("-f", "NAME=web,NAME=a b", "--operator", "OR") == ["0", "1"]
     assert await listed("-f", "NAME=web", "--search", "VM.NAME=a") == []

@@ -5,10 +5,11 @@ from collections.abc import Sequence
 
 import click
 
+from oned.cli.repetitions import RefusingRepetitions
 from oned.cli.topics import ExampleCommand, TopicGroup
 
 
-class Abbreviating(click.Command):
+class Abbreviating(RefusingRepetitions):
     """A command that accepts unambiguous abbreviations of its long options."""
 
     later: Sequence[str] = ()

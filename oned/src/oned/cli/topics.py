@@ -11,6 +11,8 @@ lazy import tomllib
 
 import click
 
+from oned.cli.repetitions import RefusingRepetitions
+
 EVERYDAY = "Everyday commands"
 """The title of the first topic. The program's help shows the examples of its commands."""
 
@@ -37,7 +39,7 @@ def example(ctx: click.Context) -> str:
     return next((topic[name] for topic in topics if name in topic), "")
 
 
-class ExampleCommand(click.Command):
+class ExampleCommand(RefusingRepetitions):
     """A command whose help shows its example below the description."""
 
     def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -47,7 +49,7 @@ class ExampleCommand(click.Command):
                 formatter.write(f"  {line}\n")
 
 
-class TopicGroup(click.Group):
+class TopicGroup(RefusingRepetitions, click.Group):
     """A group whose help lists its commands by topic.
 
     Attributes:

@@ -5,10 +5,10 @@ from oned.cli.declare.program import Column, Command, Section, by_text, identity
 from oned.cli.declare.values import Value, text, word
 
 USER = Column(
-    "USER", "Owner", 8, text("UNAME"), left=True, numeric=text("UID"), on_server=by_text("UNAME")
+    "USER", "Owner", 8, text("UNAME"), left=True, numeric="UID", on_server=by_text("UNAME")
 )
 GROUP = Column(
-    "GROUP", "Group", 8, text("GNAME"), left=True, numeric=text("GID"), on_server=by_text("GNAME")
+    "GROUP", "Group", 8, text("GNAME"), left=True, numeric="GID", on_server=by_text("GNAME")
 )
 COLUMNS = (identity(), USER, GROUP, name())
 

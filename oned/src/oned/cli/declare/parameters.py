@@ -44,7 +44,7 @@ class Option(NamedTuple):
     Attributes:
         short: ``-c``, or empty.
         name: ``--cluster``.
-        value: what follows it, in the usage.
+        value: what follows it, in the usage. With a comma, it is a list that can be repeated.
         description: for ``--help``.
         is_file: the value names a file, whose content is passed instead.
         bare: what the option means without a value; None if it needs one.

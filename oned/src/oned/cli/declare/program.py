@@ -13,7 +13,7 @@ from oned.cli.declare.parameters import (
     TemplateFile,
     Typed,
 )
-from oned.cli.declare.values import Value, numbered, size, text
+from oned.cli.declare.values import Value, figure, numbered, size, text
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -26,12 +26,12 @@ class Column(NamedTuple):
         name: as written with ``--list``; the header shows as much of it as fits.
         description: for ``--describe``.
         size: width in characters.
-        value: the text for one row.
+        value: the text for one row. Unless it is a ``Measure``, ``--filter`` compares that text.
         left: whether it is aligned to the left.
         adjusts: whether it becomes wider than ``size`` when its content is.
         expands: whether it takes what is left of the terminal's width.
         extra: shown only when it is asked for.
-        numeric: what it shows with ``--numeric``.
+        numeric: the element with the ID that it shows with ``--numeric``.
         unitless: what it shows with ``--kilobytes``.
         alias: another name that options accept.
         symbolic: it holds symbols such as ``@1`` and no text of users, so CSV leaves it as it is.
@@ -47,7 +47,7 @@ class Column(NamedTuple):
     adjusts: bool = False
     expands: bool = False
     extra: bool = False
-    numeric: Value | None = None
+    numeric: str = ""
     unitless: Value | None = None
     alias: str = ""
     symbolic: bool = False
@@ -58,11 +58,9 @@ def by_text(tag: str) -> Callable[[str], tuple[str, str]]:
     """Return the ``Column.on_server`` of a column that shows the text of the element ``tag``."""
 
     def on_server(shown: str) -> tuple[str, str]:
-        try:
-            float(shown or 0)
-        except ValueError:
-            return tag, shown
-        raise ValueError("--filter compares numbers by value, and the server would not")
+        if not shown:
+            raise ValueError("the server cannot find the objects that lack an element")
+        return tag, shown
 
     return on_server
 
@@ -81,7 +79,7 @@ def type_column(description: str, words: str) -> Column:
 
 def identity(size: int = 4) -> Column:
     """Return the ID column, at least ``size`` characters wide."""
-    return Column("ID", "Id", size, text("ID"), adjusts=True)
+    return Column("ID", "Id", size, figure("ID"), adjusts=True)
 
 
 def name(size: int = 15) -> Column:

@@ -6,7 +6,16 @@ from collections.abc import Callable, Iterator
 lazy from lxml.etree import _Element
 
 from oned.cli.declare.program import Column, Edit, On, Section
-from oned.cli.declare.values import Value, in_units, text
+from oned.cli.declare.values import (
+    USAGE_WORDS,
+    Measure,
+    Scale,
+    Value,
+    figure,
+    in_units,
+    parse_number,
+    text,
+)
 
 _ONEADMIN = "0"
 _DEFAULT = "-1"
@@ -107,31 +116,37 @@ def _vm_quotas(owner: _Element) -> Iterator[_Element]:
     yield from quotas.iterfind("VM")
 
 
-def _in_list(value: Value) -> Value:
-    """Turn ``value``, which formats a VM quota, into a formatter for a user's or group's XML.
+def _in_list(name: str, width: int, show: _Show) -> Measure:
+    """Return a formatter for the usage and limit of ``name`` in a user's or group's XML.
 
-    The result formats the VM quota that applies to all clusters, or else the first one. It gives
-    "-" if there is none.
+    It formats the VM quota that applies to all clusters, or else the first one. It gives "-" if
+    there is none. The other arguments are those of ``_used_of``.
     """
+    value = _used_of(name, width, show)
 
-    def shown(owner: _Element) -> str:
-        """Format the VM quota of a user or group that applies to all clusters.
+    def of_quota[T](read: Callable[[_Element], T], missing: T) -> Callable[[_Element], T]:
+        """Return a function that applies ``read`` to an owner's quota, or gives ``missing``."""
 
-        Fall back to the first VM quota, or to "-" if there is none.
-        """
-        quotas = list(_vm_quotas(owner))
-        for quota in quotas:
-            if not quota.findtext("CLUSTER_IDS"):
-                return value(quota)
-        return value(quotas[0]) if quotas else "-"
+        def of_owner(owner: _Element) -> T:
+            quotas = sorted(_vm_quotas(owner), key=lambda it: bool(it.findtext("CLUSTER_IDS")))
+            return read(quotas[0]) if quotas else missing
 
-    return shown
+        return of_owner
+
+    return Measure(
+        of_quota(value, "-"),
+        of_quota(figure(f"{name}_USED", missing="0").amount, None),
+        Scale.SIZE if show is _megabytes else Scale.NUMBER,
+        "M",
+        of_quota(lambda quota: parse_number(_limit(quota, name)), None),
+        USAGE_WORDS,
+    )
 
 
 def columns(*, cpu: int) -> tuple[Column, ...]:
     """Return the quota columns of a list. ``cpu`` is the width of the CPU column."""
     return tuple(
-        Column(name, description, size, _in_list(_used_of(tag, width, show)), adjusts=True)
+        Column(name, description, size, _in_list(tag, width, show), adjusts=True)
         for name, description, size, tag, width, show in (
             ("VMS", "Virtual machines, and how many are allowed", 9, "VMS", 3, _whole),
             ("MEMORY", "Memory, and how much is allowed", 15, "MEMORY", 6, _megabytes),

@@ -1,5 +1,7 @@
 """Declares ``onedatastore``, which manages the storage for images and VM disks."""
 
+from dataclasses import replace
+
 lazy from lxml.etree import _Element
 
 from oned.agent.protocol import disk_types
@@ -21,7 +23,17 @@ from oned.cli.declare.program import (
     name,
     type_column,
 )
-from oned.cli.declare.values import Value, count, free_share, joined, numbered, size, text, word
+from oned.cli.declare.values import (
+    FREE_SHARE,
+    Measure,
+    count,
+    figure,
+    joined,
+    numbered,
+    size,
+    text,
+    word,
+)
 
 _TYPE = numbered("TYPE", "IMAGE SYSTEM FILE BACKUP")
 _DISK_TYPES = {"1": "CD_ROM", "2": "BLOCK"} | {
@@ -29,20 +41,23 @@ _DISK_TYPES = {"1": "CD_ROM", "2": "BLOCK"} | {
 }
 
 
-def _if_shared(value: Value) -> Value:
+def _if_shared(measure: Measure) -> Measure:
     """Wrap a formatter to give ``-`` for an unshared system datastore, whose size varies by
     host.
     """
 
-    def shown(datastore: _Element) -> str:
-        """Return ``-`` for an unshared system datastore, and otherwise the formatted value."""
+    def varies(datastore: _Element) -> bool:
         is_local = (datastore.findtext("TEMPLATE/SHARED") or "").upper() == "NO"
-        return "-" if is_local and _TYPE(datastore) == "SYSTEM" else value(datastore)
+        return is_local and _TYPE(datastore) == "SYSTEM"
 
-    return shown
+    return replace(
+        measure,
+        show=lambda datastore: "-" if varies(datastore) else measure(datastore),
+        amount=lambda datastore: None if varies(datastore) else measure.amount(datastore),
+    )
 
 
-def _capacity(kind: str) -> Value:
+def _capacity(kind: str) -> Measure:
     """Return a formatter for a datastore's TOTAL, FREE or USED space."""
     return _if_shared(size(f"{kind}_MB", "M"))
 
@@ -61,8 +76,8 @@ PROGRAM = Program(
         ownership.USER._replace(extra=True),
         ownership.GROUP._replace(extra=True),
         name(10),
-        Column("SIZE", "Capacity", 6, _capacity("TOTAL"), unitless=_if_shared(text("TOTAL_MB"))),
-        Column("AVAIL", "Free space, in percent", 3, _if_shared(free_share), left=True),
+        Column("SIZE", "Capacity", 6, _capacity("TOTAL"), unitless=_if_shared(figure("TOTAL_MB"))),
+        Column("AVAIL", "Free space, in percent", 3, _if_shared(FREE_SHARE), left=True),
         Column("CLUSTERS", "Its clusters", 8, joined("CLUSTERS/ID", missing="-"), left=True),
         Column("IMAGES", "Number of images", 6, count("IMAGES/ID")),
         type_column("What it holds", "img sys fil bck"),

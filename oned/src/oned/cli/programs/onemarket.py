@@ -17,7 +17,7 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import count, free_share, numbered, size, text
+from oned.cli.declare.values import FREE_SHARE, count, figure, numbered, size, text
 
 PROGRAM = Program(
     noun="market",
@@ -29,10 +29,10 @@ PROGRAM = Program(
         ownership.GROUP._replace(extra=True),
         name(),
         amount("SIZE", "Capacity", "TOTAL_MB", "M")._replace(size=10),
-        Column("AVAIL", "Free space, in percent", 10, free_share, left=True),
+        Column("AVAIL", "Free space, in percent", 10, FREE_SHARE, left=True),
         Column("APPS", "Number of apps", 6, count("MARKETPLACEAPPS/ID")),
         Column("MAD", "Driver", 7, text("MARKET_MAD"), left=True),
-        Column("ZONE", "Its zone", 4, text("ZONE_ID")),
+        Column("ZONE", "Its zone", 4, figure("ZONE_ID")),
         Column("STAT", "State", 4, numbered("STATE", "on off"), left=True),
     ),
     sections=(

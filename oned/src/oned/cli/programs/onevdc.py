@@ -4,6 +4,7 @@
 """
 
 from functools import partial
+from math import inf
 
 lazy from lxml.etree import _Element
 
@@ -21,7 +22,7 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import count, text
+from oned.cli.declare.values import Measure, count, text
 
 _ALL = -10
 _MEMBERS = {
@@ -39,10 +40,19 @@ def _id(tag: str, member: _Element) -> str:
     return "ALL" if oid == str(_ALL) else oid
 
 
-def _count(tag: str, vdc: _Element) -> str:
-    """Return the number of the VDC's members of one kind, or "ALL" if it has that wildcard."""
-    ids = [_id(tag, member) for member in vdc.iterfind(f"{tag}S/{tag}")]
-    return "ALL" if "ALL" in ids else str(len(ids))
+def _count(tag: str) -> Measure:
+    """Return a formatter for the number of a VDC's members of one kind.
+
+    It gives "ALL" if the VDC has that wildcard, which is more than any number.
+    """
+
+    def amount(vdc: _Element) -> float:
+        ids = [_id(tag, member) for member in vdc.iterfind(f"{tag}S/{tag}")]
+        return inf if "ALL" in ids else len(ids)
+
+    return Measure(
+        lambda vdc: "ALL" if amount(vdc) == inf else str(amount(vdc)), amount, words="ALL"
+    )
 
 
 def _commands(noun: str, called: str, *parameters: Argument) -> tuple[Command, Command]:
@@ -73,7 +83,7 @@ PROGRAM = Program(
         name(30),
         Column("GROUPS", "Number of groups", 8, count("GROUPS/ID")),
         *(
-            Column(f"{tag}S", f"Number of {_MEMBERS[tag]}s", width, partial(_count, tag))
+            Column(f"{tag}S", f"Number of {_MEMBERS[tag]}s", width, _count(tag))
             for tag, width in (("CLUSTER", 8), ("HOST", 8), ("VNET", 8), ("DATASTORE", 10))
         ),
     ),

@@ -17,7 +17,7 @@ from oned.cli.declare.program import (
     create,
     identity,
 )
-from oned.cli.declare.values import joined, text
+from oned.cli.declare.values import joined, numerical, text
 
 
 def _vms(group: _Element) -> str:
@@ -39,7 +39,7 @@ PROGRAM = Program(
     pool_parameters=ownership.POOL_PARAMETERS,
     columns=(
         *ownership.COLUMNS,
-        Column("VMS", "Number of VMs", 4, _vms),
+        Column("VMS", "Number of VMs", 4, numerical(_vms)),
         Column("ROLES", "Names of its roles", 36, joined("ROLES/ROLE/NAME"), left=True),
     ),
     sections=(

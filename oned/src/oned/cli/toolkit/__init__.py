@@ -15,6 +15,7 @@ zones       connects to another zone of the federation
 own_zone    connects to the zone of this machine's server
 tunnel      connects to a VM through the API's WebSocket tunnel
 tables      prints ``list``
+filters     decides which rows match ``--filter``
 layouts     reads the user's table layouts
 sections    prints ``show``
 documents   prints XML, JSON and YAML

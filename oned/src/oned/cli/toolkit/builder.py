@@ -93,7 +93,7 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
         session: Session, options: ListOptions, form: str | None, typed: inputs.Words
     ) -> None:
         chosen = (str(flag.value) for flag in program.filters if flag.name in typed)
-        options = replace(options, filters=(*options.filters, *chosen))
+        options = replace(options, required=tuple(chosen))
         user_table = (
             table if form else layouts.read(str(group.name), options.layout, program.columns)
         )
@@ -119,7 +119,7 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
             return
         options.refuse_for_documents()
         pool = fetch()
-        if options.filters:
+        if options.filters or options.required:
             kept = table.filtered(rows(copy.deepcopy(pool)), options)
             _keep_only(pool, resource.word, {element.findtext("ID") for element in kept})
         print_document(pool, form, lists=(resource.word, *program.lists))

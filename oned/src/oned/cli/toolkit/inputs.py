@@ -5,7 +5,7 @@ Throughout, ``typed`` is the user's unparsed input, keyed by argument name or ``
 
 import functools
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 lazy import select
 
@@ -94,8 +94,15 @@ def _declare(key: str, part: Typed) -> _Decorator:
         return click.option(*names, is_flag=True, help=part.description)
     # Not click's "required": --dry needs no datastore.
     about = part.description + ("  [required]" if part.default is None else "")
-    bare: dict[str, Any] = {"is_flag": False, "flag_value": part.bare} if part.bare else {}
-    return click.option(*names, metavar=part.value, help=about, **bare)
+    settings: dict[str, Any] = {"is_flag": False, "flag_value": part.bare} if part.bare else {}
+    if "," in part.value:
+        settings |= {"multiple": True, "callback": _joined}
+    return click.option(*names, metavar=part.value, help=about, **settings)
+
+
+def _joined(_context: click.Context, _option: click.Parameter, lists: Sequence[str]) -> str | None:
+    """Join the values of a repeated option into one list. Return None if it was not given."""
+    return ",".join(lists) if lists else None
 
 
 def values(session: Session, parameters: Iterable[Parameter], typed: Words) -> list[Scalar]:

@@ -15,7 +15,7 @@ lazy from oned.cli.toolkit.session import Session
 NO_LIMIT = -1
 
 _ALL = -2
-_DAYS = ("%m/%d/%Y", "%Y/%m/%d", "%Y-%m-%d")
+_DAYS = ("%m/%d/%Y", "%Y/%m/%d", "%Y-%m-%d", "%m/%d/%y")
 _HOURS = ("", " %H:%M", " %H:%M:%S")
 
 

@@ -6,12 +6,10 @@ name another object. A user's file may lay them out otherwise, see ``layouts``.
 """
 
 import functools
-import operator
 import re
 import sys
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, fields
 from typing import Any
 lazy import csv
@@ -23,18 +21,11 @@ import click
 
 from oned.base.spreadsheets import without_formula
 from oned.cli.declare.program import Column
+from oned.cli.declare.values import figure
+from oned.cli.toolkit import filters
 from oned.cli.toolkit.resource import CommandError, program_from
 lazy from oned.base.printable import one_line
 
-_FILTER = re.compile(r"([A-Za-z0-9_]+)\s*(!=|<=|>=|=|<|>|~)\s*(.*)")
-_COMPARISONS: Mapping[str, Callable[[Any, Any], bool]] = {
-    "=": operator.eq,
-    "!=": operator.ne,
-    "<": operator.lt,
-    "<=": operator.le,
-    ">": operator.gt,
-    ">=": operator.ge,
-}
 _STATES = "STAT"
 """The column whose words are coloured."""
 _COLOURS = {
@@ -56,12 +47,17 @@ _FOR_TABLES = {"columns": "--list", "layout": "--listconf", "csv": "--csv"}
 
 @dataclass(frozen=True)
 class ListOptions:
-    """What the options of a ``list`` command ask for; see ``list_options``."""
+    """What the options of a ``list`` command ask for; see ``list_options``.
+
+    ``required`` has the conditions that flags such as ``--backup`` stand for. They hold whatever
+    ``--operator`` says.
+    """
 
     columns: Sequence[str] = ()
     layout: str | None = None
     filters: Sequence[str] = ()
     any_filter: bool = False
+    required: Sequence[str] = ()
     csv: bool = False
     csv_delimiter: str = ","
     header: bool = True
@@ -108,21 +104,23 @@ class Table:
 
     def needed(self, options: ListOptions) -> set[str]:
         """Return the names of the columns that are shown or filtered by."""
-        filtered = [match[1] for match in map(_FILTER.fullmatch, options.filters) if match]
-        return {
-            column.name for column in self.chosen([*(options.columns or self.default), *filtered])
-        }
+        shown = self.chosen(options.columns or self.default)
+        conditions = self._conditions([*options.filters, *options.required], options)
+        return {column.name for column in shown} | {each.column for each in conditions}
 
     def on_server(self, options: ListOptions) -> dict[str, list[str | int]]:
         """Return the server's list filters that each row passes if it matches ``--filter``."""
-        wanted = {}
         is_each_needed = not options.any_filter or len(options.filters) == 1
-        for match in map(_FILTER.fullmatch, options.filters if is_each_needed else ()):
-            if match and match[2] == "=" and (convert := self._named(match[1]).on_server):
-                with suppress(ValueError):
-                    name, value = convert(match[3])
-                    wanted[name] = [value]
-        return wanted
+        texts = [*(options.filters if is_each_needed else ()), *options.required]
+        pairs = filter(None, (each.on_server for each in self._conditions(texts, options)))
+        return {name: [value] for name, value in pairs}
+
+    def _conditions(self, texts: Iterable[str], options: ListOptions) -> list[filters.Condition]:
+        """Parse the conditions of a filter. An invalid one raises ``CommandError``."""
+        return [
+            filters.parse(text, self._named, numeric=options.numeric, kilobytes=options.kilobytes)
+            for text in texts
+        ]
 
     def _named(self, name: str) -> Column:
         """Return the column with this name or alias, ignoring case, or raise ``CommandError``."""
@@ -161,7 +159,9 @@ class Table:
         """
         columns = self.chosen(options.columns or self.default)
         if options.numeric:
-            columns = [column._replace(value=column.numeric or column.value) for column in columns]
+            columns = [
+                it._replace(value=figure(it.numeric)) if it.numeric else it for it in columns
+            ]
         if options.kilobytes:
             columns = [column._replace(value=column.unitless or column.value) for column in columns]
         cells = [
@@ -185,24 +185,14 @@ class Table:
         return "\n".join(lines)
 
     def filtered(self, rows: Sequence[Any], options: ListOptions) -> Sequence[Any]:
-        """Return the rows that match ``--filter``. A malformed filter raises ``CommandError``."""
-        conditions = []
-        for text in options.filters:
-            match = _FILTER.fullmatch(text)
-            if not match:
-                raise CommandError(
-                    f'The filter "{text}" is not COLUMN followed by one of = != < <= > >= ~ and a'
-                    " value."
-                )
-            conditions.append((self._named(match[1]), match[2], match[3]))
+        """Return the rows that match ``--filter``. An invalid filter raises ``CommandError``."""
+        conditions = self._conditions(options.filters, options)
+        for required in self._conditions(options.required, options):
+            rows = list(filter(required.holds, rows))
         if not conditions:
             return rows
         combine = any if options.any_filter else all
-        return [
-            row
-            for row in rows
-            if combine(_holds(column.value(row), sign, text) for column, sign, text in conditions)
-        ]
+        return [row for row in rows if combine(each.holds(row) for each in conditions)]
 
     def _sizes(
         self,
@@ -255,7 +245,7 @@ class Table:
         The weights come from ``--expand``, or else from the sizes of the columns that are declared
         to expand.
         """
-        if options.expand == ["*"]:
+        if set(options.expand) == {"*"}:
             return [column.size for column in columns]
         asked = {}
         for word in options.expand:
@@ -294,7 +284,7 @@ def list_options(columns: Iterable[Column]) -> Callable[[Callable[..., Any]], Ca
             if not (kwargs["delay_seconds"] or 0) <= _DELAY_SECONDS_MAX:
                 raise CommandError(f"The delay is at most {_DELAY_SECONDS_MAX} seconds.")
             for name in ("columns", "filters", "adjust", "sizes", "expand"):
-                kwargs[name] = _words(kwargs[name])
+                kwargs[name] = _words(",".join(kwargs[name]))
             known = [field.name for field in fields(ListOptions) if field.name in kwargs]
             taken = {name: kwargs.pop(name) for name in known}
             any_filter = operator.upper() == "OR"
@@ -308,6 +298,7 @@ def list_options(columns: Iterable[Column]) -> Callable[[Callable[..., Any]], Ca
             "--list",
             "columns",
             metavar="x,y,z",
+            multiple=True,
             help="Columns to display",
             shell_complete=complete,
         )(wrapper)
@@ -328,7 +319,8 @@ _OPTIONS = (
         "--filter",
         "filters",
         metavar="x,y,z",
-        help="Conditions on columns, for example NAME~one,STAT=on (=, !=, <, <=, >, >=, ~)",
+        multiple=True,
+        help="Conditions on columns, for example NAME~web,MEM>1G (=, !=, <, <=, >, >=, ~)",
     ),
     click.option(
         "--operator",
@@ -343,14 +335,20 @@ _OPTIONS = (
         "--no-header", "header", flag_value=False, default=True, help="Hide the header of the table"
     ),
     click.option(
-        "--adjust", metavar="x,y,z", help="Columns that are as wide as their content, if need be"
+        "--adjust",
+        metavar="x,y,z",
+        multiple=True,
+        help="Columns that are as wide as their content, if need be",
     ),
-    click.option("-s", "--size", "sizes", metavar="x=size,y=size", help="Sizes of columns"),
+    click.option(
+        "-s", "--size", "sizes", metavar="x=size,y=size", multiple=True, help="Sizes of columns"
+    ),
     click.option(
         "--expand",
         metavar="[x=part,y=part]",
         is_flag=False,
         flag_value="*",
+        multiple=True,
         help="Columns that take the rest of the terminal's width; all of them unless named",
     ),
     click.option("--no-expand", is_flag=True, help="Keep the columns' sizes"),
@@ -368,23 +366,9 @@ _OPTIONS = (
 )
 
 
-def _words(text: str | None) -> list[str]:
+def _words(text: str) -> list[str]:
     """Split text at commas into stripped, non-empty items."""
-    return [word.strip() for word in (text or "").split(",") if word.strip()]
-
-
-def _holds(value: str, sign: str, wanted: str) -> bool:
-    """Return True if the filter condition ``value sign wanted``, such as ``3 < 5``, is met.
-
-    Numbers are compared as numbers, and everything else as text. ``~`` means "contains".
-    """
-    if sign == "~":
-        return wanted in value
-    compare = _COMPARISONS[sign]
-    try:
-        return compare(float(value), float(wanted))
-    except ValueError:
-        return compare(value.strip(), wanted)
+    return [word.strip() for word in text.split(",") if word.strip()]
 
 
 def _cell(column: Column, text: str, size: int) -> str:

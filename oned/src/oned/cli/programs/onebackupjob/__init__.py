@@ -18,7 +18,7 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import joined, local_time, number, text
+from oned.cli.declare.values import figure, joined, local_time, number, text
 from oned.cli.programs.onevm import schedules
 
 _STATUS = {"UPDATED": "UPDATED", "OUTDATED": "OUTDATED", "ONGOING": "BACKING_UP", "ERROR": "ERROR"}
@@ -36,7 +36,7 @@ PROGRAM = Program(
     pool_parameters=ownership.POOL_PARAMETERS,
     columns=(
         *(identity(), ownership.USER, ownership.GROUP),
-        Column("PRIO", "Priority", 4, text("PRIORITY"), left=True),
+        Column("PRIO", "Priority", 4, figure("PRIORITY"), left=True),
         name(),
         Column("LAST", "When it last began", 15, local_time("LAST_BACKUP_TIME")),
         Column("VMS", "IDs of its VMs", 15, text("TEMPLATE/BACKUP_VMS")),

@@ -21,7 +21,19 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import Value, in_units, local_time, number, share, size, text, word
+from oned.cli.declare.values import (
+    Measure,
+    Value,
+    computed_size,
+    figure,
+    local_time,
+    number,
+    numerical,
+    share,
+    size,
+    text,
+    word,
+)
 from oned.cli.programs.onehost import inventory
 
 _STATES = (
@@ -48,9 +60,16 @@ _USED_CPU = "MONITORING/CAPACITY/USED_CPU"
 _USED_MEM = "MONITORING/CAPACITY/USED_MEMORY"
 
 
-def _rest(total: str, used: str, show: Callable[[int], str] = str) -> Value:
-    """Return a formatter for the number at the XML path ``total`` minus the one at ``used``."""
-    return lambda host: show(number(host, total) - number(host, used))
+def _rest(total: str, used: str, unit: str = "") -> Measure:
+    """Return a formatter for the number at the XML path ``total`` minus the one at ``used``.
+
+    Sizes have a ``unit``.
+    """
+
+    def amount(host: _Element) -> int:
+        return number(host, total) - number(host, used)
+
+    return computed_size(amount, unit) if unit else numerical(lambda host: str(amount(host)))
 
 
 def _amounts(kind: str, used: str, show: Callable[[str], Value]) -> tuple[tuple[str, Value], ...]:
@@ -92,33 +111,38 @@ PROGRAM = Program(
         identity(),
         name(),
         Column("CLUSTER", "Cluster", 10, text("CLUSTER", missing="-"), left=True),
-        Column("TVM", "Running virtual machines", 3, text("HOST_SHARE/RUNNING_VMS")),
+        Column("TVM", "Running virtual machines", 3, figure("HOST_SHARE/RUNNING_VMS")),
         Column("ALLOCATED_CPU", "CPU given to machines", 18, share(_GIVEN_CPU, _TOTAL_CPU)),
         Column(
             "ALLOCATED_MEM",
             "Memory given to machines",
             18,
-            share(_GIVEN_MEM, _TOTAL_MEM, in_units),
+            share(_GIVEN_MEM, _TOTAL_MEM, "K"),
             unitless=share(_GIVEN_MEM, _TOTAL_MEM),
         ),
         Column("STAT", "State", 4, word("STATE", _SHORT), left=True),
         *(
             Column(*column, extra=True)
             for column in (
-                ("ZVM", "Zombie virtual machines", 3, text("TEMPLATE/TOTAL_ZOMBIES", missing="0")),
-                ("TCPU", "CPU, in hundredths of a core", 4, text(_TOTAL_CPU)),
+                (
+                    "ZVM",
+                    "Zombie virtual machines",
+                    3,
+                    figure("TEMPLATE/TOTAL_ZOMBIES", missing="0"),
+                ),
+                ("TCPU", "CPU, in hundredths of a core", 4, figure(_TOTAL_CPU)),
                 ("FCPU", "CPU that is idle", 4, _rest(_TOTAL_CPU, _USED_CPU)),
                 ("ACPU", "CPU that is not given to machines", 4, _rest(_TOTAL_CPU, _GIVEN_CPU)),
                 ("TMEM", "Memory", 7, size(_TOTAL_MEM)),
-                ("FMEM", "Memory that is free", 7, _rest(_TOTAL_MEM, _USED_MEM, in_units)),
+                ("FMEM", "Memory that is free", 7, _rest(_TOTAL_MEM, _USED_MEM, "K")),
                 (
                     "AMEM",
                     "Memory not given to machines",
                     7,
-                    _rest(_TOTAL_MEM, _GIVEN_MEM, in_units),
+                    _rest(_TOTAL_MEM, _GIVEN_MEM, "K"),
                 ),
                 ("REAL_CPU", "CPU in use", 18, share(_USED_CPU, _TOTAL_CPU)),
-                ("REAL_MEM", "Memory in use", 18, share(_USED_MEM, _TOTAL_MEM, in_units)),
+                ("REAL_MEM", "Memory in use", 18, share(_USED_MEM, _TOTAL_MEM, "K")),
             )
         ),
     ),

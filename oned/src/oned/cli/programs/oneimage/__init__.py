@@ -37,7 +37,7 @@ from oned.cli.declare.program import (
     amount,
     type_column,
 )
-from oned.cli.declare.values import if_set, local_time, numbered, size, text
+from oned.cli.declare.values import figure, if_set, local_time, numbered, size, text
 from oned.cli.programs.oneimage import backups
 lazy from oned.model import work_phrases
 
@@ -119,7 +119,7 @@ PROGRAM = Program(
         type_column("Type", "OS CD DB KL RD CX BK FS"),
         Column("PERSISTENT", "Whether changes are kept", 3, _PERSISTENT),
         Column("STAT", "State", 4, _STATE, left=True),
-        Column("RVMS", "Number of VMs that use it", 4, text("RUNNING_VMS")),
+        Column("RVMS", "Number of VMs that use it", 4, figure("RUNNING_VMS")),
         Column("REGTIME", "When it was created", 15, local_time("REGTIME"), extra=True),
         Column("MODTIME", "When it was last changed", 15, local_time("MODTIME"), extra=True),
     ),

@@ -4,8 +4,6 @@ To export an app is to create local images and a VM template from it (``exportin
 app* is the reverse (``publishing``). Continue with ``commands``, which adds these and ``download``.
 """
 
-import time
-
 lazy from lxml.etree import _Element
 
 from oned.cli.declare import ownership
@@ -24,7 +22,7 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import local_time, number, numbered, size, text
+from oned.cli.declare.values import figure, local_time, numbered, size, text
 lazy from oned.template import apps
 
 STATE = numbered("STATE", "ini rdy lck err dis")
@@ -49,11 +47,6 @@ def _compose(given: Given) -> str:
     return template_text(*values.items(), ("TYPE", "IMAGE"))
 
 
-def _date(app: _Element) -> str:
-    """Format the app's creation date as MM/DD/YY."""
-    return time.strftime("%m/%d/%y", time.localtime(number(app, "REGTIME")))
-
-
 PROGRAM = Program(
     noun="marketapp",
     plural="marketplace apps",
@@ -70,9 +63,9 @@ PROGRAM = Program(
         Column("HYPERVISOR", "Hypervisor", 10, text("TEMPLATE/HYPERVISOR"), left=True),
         Column("STAT", "State", 4, STATE),
         Column("TYPE", "Type", 4, numbered("TYPE", "unk img tpl srv")),
-        Column("REGTIME", "When it was created", 8, _date),
+        Column("REGTIME", "When it was created", 8, local_time("REGTIME", "%m/%d/%y")),
         Column("MARKET", "Its marketplace", 10, text("MARKETPLACE"), left=True),
-        Column("ZONE", "Its zone", 4, text("ZONE_ID")),
+        Column("ZONE", "Its zone", 4, figure("ZONE_ID")),
     ),
     sections=(
         Section(

@@ -83,7 +83,7 @@ PROGRAM = Program(
             left=True,
             alias="ENAB",
         ),
-        Column("GROUP", "Primary group", 8, text("GNAME"), left=True, numeric=text("GID")),
+        Column("GROUP", "Primary group", 8, text("GNAME"), left=True, numeric="GID"),
         Column("AUTH", "Authentication driver", 8, text("AUTH_DRIVER"), left=True),
         *quotas.columns(cpu=10),
         Column("PASSWORD", "Hash of the password", 50, text("PASSWORD"), extra=True),

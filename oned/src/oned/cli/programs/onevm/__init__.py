@@ -8,7 +8,7 @@ Each topic has a module, which declares ``COMMANDS`` that map to one API method,
 from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.parameters import Option
 from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount, by_text
-from oned.cli.declare.values import byte_size, duration, text
+from oned.cli.declare.values import byte_size, duration, figure
 from oned.cli.programs.onevm import (
     backups,
     configuration,
@@ -22,7 +22,7 @@ from oned.cli.programs.onevm import (
 )
 
 _USAGE = (
-    Column("UCPU", "Used CPU, in percent of a core", 6, text("MONITORING/CPU", missing="0")),
+    Column("UCPU", "Used CPU, in percent of a core", 6, figure("MONITORING/CPU", missing="0")),
     amount("UMEM", "Used memory", "MONITORING/MEMORY", "K"),
     Column("NETRX", "Received", 7, byte_size("MONITORING/NETRX")),
     Column("NETTX", "Sent", 7, byte_size("MONITORING/NETTX")),
@@ -44,7 +44,7 @@ PROGRAM = Program(
     columns=(
         *ownership.COLUMNS,
         Column("STAT", "State", 4, vm_values.short_state),
-        Column("CPU", "Host CPUs reserved for it", 4, text("TEMPLATE/CPU")),
+        Column("CPU", "Host CPUs reserved for it", 4, figure("TEMPLATE/CPU")),
         amount("MEM", "Memory", "TEMPLATE/MEMORY", "M"),
         Column(
             "HOST",

@@ -30,7 +30,7 @@ from oned.cli.declare.program import (
     create,
     id_list,
 )
-from oned.cli.declare.values import count, if_set, joined, numbered, text
+from oned.cli.declare.values import count, figure, if_set, joined, numbered, text
 
 _ADDRESSES = ("MAC", "IP", "IP6_GLOBAL", "IP6_ULA", "IP6")
 COMPUTED_IN_RANGE = ("LEASES", "USED_LEASES", *(f"{kind}_END" for kind in _ADDRESSES))
@@ -122,7 +122,7 @@ PROGRAM = Program(
             left=True,
             expands=True,
         ),
-        Column("LEASES", "Addresses in use", 6, text("USED_LEASES")),
+        Column("LEASES", "Addresses in use", 6, figure("USED_LEASES")),
         Column("UPDATED", "VMs with its current settings", 4, count("UPDATED_VMS/ID"), extra=True),
         Column("OUTDATED", "VMs with older settings", 4, count("OUTDATED_VMS/ID")),
         Column("ERROR", "VMs that could not be updated", 4, count("ERROR_VMS/ID")),

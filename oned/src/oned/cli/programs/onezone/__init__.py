@@ -20,7 +20,7 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import text, word
+from oned.cli.declare.values import figure, text, word
 
 SILENT = "silent"
 """The STATE that ``onezone list`` gives a zone of the federation that does not answer."""
@@ -53,7 +53,7 @@ PROGRAM = Program(
         identity(),
         name(),
         Column("ENDPOINT", "Endpoint", 45, text("TEMPLATE/ENDPOINT"), left=True),
-        Column("FED_INDEX", "Federation log index", 10, text("FEDLOG_INDEX"), left=True),
+        Column("FED_INDEX", "Federation log index", 10, figure("FEDLOG_INDEX"), left=True),
         Column("STAT", "State", 4, word("STATE", _STATES), left=True),
     ),
     sections=(
