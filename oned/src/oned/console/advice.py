@@ -22,6 +22,7 @@ _FOR_ADMINISTRATORS = {
     problems.GATEWAY_STANDBY: _REPAIR_GATEWAY,
     problems.HOST_DOWN: "Open the host, and repair the cause that it shows, or set it offline.",
     problems.HOST_FIREWALL: "Repair the cause, which the host's VMs show. Loading is retried.",
+    problems.HOST_VMS_AWAY: "Open the host, repair the causes and bring its VMs back again.",
     problems.HOST_NOT_EMPTIED: "Open the host, repair the causes and flush it again, or enable it.",
     problems.VM_BLOCKED: "Repair the cause, or set the VM's restart policy to wait for its host.",
     problems.VM_OVER_QUOTA: "Raise this quota of the VM's owner or group, or free some of it.",

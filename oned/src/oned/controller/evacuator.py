@@ -9,9 +9,10 @@ from oned.controller.lost_vms import LostVms
 from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
 from oned.resources.vms.ha import evacuation
-from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.scheduler.restarting import Restarts
 from oned.transactions.changes import Changes
+from oned.transactions.slicing import finish
 
 _log = structlog.get_logger()
 
@@ -30,9 +31,10 @@ class Evacuator:
         that stay on the host become UNKNOWN.
         """
         stranded = 0
-        for oid in self._changes.read(evacuation.largest_first, host_id):
+        restarts = Restarts(self._offers, host_id)
+        for oid in await finish(self._changes.read(restarts.queue)):
             try:
-                await self._move(oid)
+                await self._move(oid, restarts)
             except Failure as failure:
                 stranded += 1
                 await self._changes.decide(evacuation.explain, oid, failure.text)
@@ -46,7 +48,7 @@ class Evacuator:
         await self._lost_vms.mark(host_id)
         return stranded
 
-    async def _move(self, oid: int) -> None:
+    async def _move(self, oid: int, restarts: Restarts) -> None:
         """Recover the VM ``oid`` from its fenced host.
 
         First does what needs no new host (``evacuation.settle``). That may recreate a VM that
@@ -56,8 +58,5 @@ class Evacuator:
         """
         await self._changes.decide(evacuation.settle, oid)
         if self._changes.read(evacuation.is_due, oid):
-            screening = self._changes.read(rescheduling.screen, oid, self._offers)
-            for _ in screening.slices:
-                await asyncio.sleep(0)
-            host = self._changes.read(rescheduling.choose_host, oid, self._offers, screening)
+            host = await finish(self._changes.read(restarts.plan, oid))
             await self._changes.decide(evacuation.carry_out, oid, host)

@@ -693,6 +693,14 @@ HOST_NOT_EMPTIED = Problem(
     "Repair the causes in 'onehost show' and flush the host again, or enable it.",
 )
 
+HOST_VMS_AWAY = Problem(
+    "host_vms_away",
+    Severity.NOTICE,
+    Subject.OBJECTS,
+    "VMs cannot return to their host after its maintenance",
+    "Repair the causes in 'onehost show', and run 'onehost enable --bring-back' again.",
+)
+
 HOSTS_BOOKED = Problem(
     "hosts_booked",
     Severity.NOTICE,

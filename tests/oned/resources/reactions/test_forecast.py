@@ -1,20 +1,16 @@
 """The forecast of a host's failure agrees with what fencing and evacuation then do."""
 
-from contextlib import suppress
-
 import pytest
 
-from oned.model.calls.failures import Failure
 from oned.model.calls.slices import at_once
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import findings
 from oned.resources.hosts.model import Host
 from oned.resources.reactions.fencing.forecast import HostFailure
-from oned.resources.vms.ha import evacuation
-from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
 from tests.oned.resources.support.decisions import ONEADMIN, new_call
 from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, Zone, parse
+from tests.oned.resources.support.scheduling_zone import restart_all
 
 UEFI = "OS=[FIRMWARE=UEFI]"
 
@@ -48,14 +44,7 @@ def verified_causes(zone):
     zone.lose()
     zone.advance()
     zone.run()
-    for oid in evacuation.largest_first(new_call(zone.known, ONEADMIN), A):
-        zone.known.decide(evacuation.settle, oid)
-        call, offers = new_call(zone.known, ONEADMIN), offers_of(zone)
-        with suppress(Failure):
-            if evacuation.is_due(call, oid):
-                list((screening := rescheduling.screen(call, oid, offers)).slices)
-                zone.evacuate(oid, rescheduling.choose_host(call, oid, offers, screening))
-    zone.run()
+    restart_all(zone, lambda: offers_of(zone), A)
     for oid, outlook in outlooks.items():
         back = "PENDING" if outlook.is_recreated else "RUNNING"
         assert zone.where(oid)[0] == ("UNKNOWN" if outlook.obstacles else back), outlook

@@ -1,5 +1,7 @@
 """Three hosts with four cores each, and the leader's scheduling loops without a server."""
 
+from contextlib import suppress
+
 from lxml import etree
 
 from oned.model.calls.failures import Failure
@@ -7,10 +9,12 @@ from oned.model.calls.slices import at_once
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
+from oned.resources.vms.ha import evacuation
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import emptying, planning, plans, rescheduling, scheduling
 from oned.resources.vms.scheduler.departures import Departures
 from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.scheduler.restarting import Restarts
 from tests.oned.resources.support import fencing_zone
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 
@@ -19,6 +23,20 @@ parse = TemplateArgument.parse
 
 def role(name):
     return f"VMGROUP=[VMGROUP_NAME=app, ROLE={name}]"
+
+
+def restart_all(zone, offers, host):
+    """Restart the VMs of a fenced host as the leader does, whose ``offers()`` follow the hosts."""
+    decide, current = zone.known.decide, offers()
+    restarts = Restarts(current, host)
+    for vm in at_once(decide(restarts.queue)):
+        decide(evacuation.settle, vm)
+        with suppress(Failure):
+            if decide(evacuation.is_due, vm):
+                target = at_once(decide(restarts.plan, vm))
+                decide(evacuation.carry_out, vm, target)
+                current.put_host(target, Host.load(zone.known, target))
+    zone.run()
 
 
 class Zone(fencing_zone.Zone):
@@ -80,6 +98,10 @@ class Zone(fencing_zone.Zone):
                 self.run()
         report = etree.fromstring(self.call("host.maintenance", host))
         return {int(vm[0].text): (vm[2].text, vm[3].text) for vm in report.iterfind("VM")}
+
+    def restart(self, host=0):
+        """Let the leader make one pass over the VMs of a fenced host."""
+        restart_all(self, self.offers, host)
 
     def _try_move(self, row, vm, departures):
         decide = self.known.decide

@@ -36,14 +36,20 @@ def read_host(_call: Call, body: str) -> Iterator[HostFacts]:
 
 
 def of_maintenance(call: Call, body: str) -> Iterator[Affected]:
-    """Yield a problem if a host is being emptied, and some of its VMs cannot leave."""
+    """Yield a problem if some VMs cannot leave a host in maintenance, or cannot return to it."""
     host = Host.parse(body)
     row = maintenance.load(call, host.oid)
-    if row and row.stage == maintenance.Stage.EMPTYING:
-        movers = maintenance.MOVERS.find(call.reader, host_id=host.oid)
-        if count := sum(it.vm in host.vms for it in movers if it.reason and it.round == row.round):
-            text = f"is in maintenance, but {count:,} of its VMs cannot leave it"
-            yield Affected(problems.HOST_NOT_EMPTIED, "host", host.oid, text)
+    if not row or row.stage not in maintenance.MOVING:
+        return
+    movers = maintenance.MOVERS.find(call.reader, host_id=host.oid)
+    stuck = [it.vm for it in movers if it.reason and it.round == row.round]
+    if row.stage == maintenance.Stage.RETURNING:
+        if stuck:
+            text = f"is back in service, but {len(stuck):,} of its VMs cannot return to it"
+            yield Affected(problems.HOST_VMS_AWAY, "host", host.oid, text)
+    elif count := sum(oid in host.vms for oid in stuck):
+        text = f"is in maintenance, but {count:,} of its VMs cannot leave it"
+        yield Affected(problems.HOST_NOT_EMPTIED, "host", host.oid, text)
 
 
 def of_firewall(call: Call, body: str) -> Iterator[Affected]:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from functools import cached_property
 
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Failure, action_error
 from oned.model.pools import objects
 from oned.model.vm_states import State
 from oned.resources.hosts.model import MONITORED, Host
@@ -121,6 +121,21 @@ def load(
     if moves:
         own = own._replace(host_id=vm.current_history.hid)
     return Affinity(call, rules, own, others, moves=moves)
+
+
+def mates(call: Call, vm: Vm) -> list[Member]:
+    """Return the other members of a VM's group that must share its host, wherever they are."""
+    own = group_membership.of(vm)
+    group = VmGroup.load(call.reader, own.group_id) if own else None
+    if not (own and group and (roles := Rules(group).together.get(own.role))):
+        return []
+    members = MEMBERS.find(call.reader, group_id=group.oid)
+    return [member for member in members if member.role in roles and member.vm != vm.oid]
+
+
+def held_by(oid: int) -> Failure:
+    """Return the refusal for a VM that stays on its host because the affined VM ``oid`` does."""
+    return action_error(f"It must stay with VM {oid}, to which it is affined")
 
 
 def check(

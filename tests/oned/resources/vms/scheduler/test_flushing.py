@@ -70,24 +70,107 @@ def test_the_largest_vm_gets_room_first_even_while_it_is_busy(zone, is_busy):
     assert (flush(zone), zone.hosts()) == ({}, [C, C, B])
 
 
-@pytest.mark.parametrize("seed", range(30))
-def test_the_preview_and_the_forecast_of_a_failure_are_what_a_flush_does(zone, seed):
-    chance = random.Random(seed)
-    zone.group("ROLE=[NAME=web, POLICY=ANTI_AFFINED]")
+RULES = f"""
+    ROLE=[NAME=web, POLICY=ANTI_AFFINED] ROLE=[NAME=pair, POLICY=AFFINED]
+    ROLE=[NAME=app] ROLE=[NAME=db, HOST_ANTI_AFFINED={B}] ROLE=[NAME=log, HOST_AFFINED="{A},{B}"]
+    AFFINED="app, db" ANTI_AFFINED="log, pair"
+"""
+SETS = ({"pair"}, {"app", "db"})
+
+
+def populate(zone, chance):
+    """Fill the first host with VMs under all kinds of rules. Return the IDs of each affined set."""
+    zone.group(RULES)
     for host in (B, C):
-        leave_room(zone, host, chance.randrange(40, 200))
-    for _ in range(chance.randint(2, 6)):
-        rule = chance.choice(["", "", role("web"), f'SCHED_REQUIREMENTS="ID != {B}"'])
-        deploy(zone, chance.randrange(10, 100), f"HA_POLICY=RESTART {rule}")
-    planned = {vm: A if isinstance(it, str) else it for vm, it in preview(zone).items()}
+        leave_room(zone, host, chance.randrange(60, 300))
+    roles = chance.choices(["", "web", "pair", "pair", "app", "db", "log"], k=chance.randint(3, 8))
+    for name in roles:
+        rule = chance.choice(["", "", "", "", f'SCHED_REQUIREMENTS="ID != {B}"'])
+        deploy(zone, chance.randrange(10, 100), f"HA_POLICY=RESTART {rule} {name and role(name)}")
+    return [[vm for vm, name in enumerate(roles) if name in names] for names in SETS]
+
+
+def forecast(zone):
+    """Return the VMs that would not restart after a failure, and how many fit nowhere."""
     hosts = Host.load_all(zone.known, (A, B, C))
     failure = HostFailure(new_call(zone.known, ONEADMIN), hosts[0], hosts, zone.offers())
-    at_once(failure.predict(hosts[0].vms))
+    outlooks = at_once(failure.predict(hosts[0].vms))
+    return {vm for vm, it in outlooks.items() if it.obstacles}, failure.without_room
+
+
+def are_together(zone, sets):
+    return all(len(set(zone.hosts(vms))) <= 1 for vms in sets)
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_the_preview_and_the_forecast_of_a_failure_are_what_a_flush_does(zone, seed):
+    chance = random.Random(seed)
+    sets = populate(zone, chance)
+    stranded, without_room = forecast(zone)
+    if is_locked := seed % 4 == 0:
+        zone.call("vm.lock", chance.choice(max(sets, key=len) or [0]), 1, False)
+    planned = {vm: A if isinstance(it, str) else it for vm, it in preview(zone).items()}
 
     zone.call("host.flush", A)
     zone.maintain()
     assert dict(enumerate(zone.hosts())) == planned
-    assert failure.without_room == zone.hosts().count(A)
+    assert are_together(zone, sets)
+    if not is_locked:
+        assert bool(without_room) == (A in zone.hosts())
+        if all(stranded.isdisjoint(vms) or stranded.issuperset(vms) for vms in sets):
+            assert stranded == Host.load(zone.known, A).vms
+
+    leave_room(zone, A, chance.randrange(50, 400))
+    zone.call("vm.lock", chance.randrange(len(planned)), 1, False)
+    zone.call("host.status", A, 0, True)
+    assert {standing for standing, _ in zone.maintain().values()} <= {"MOVED", "BLOCKED"}
+    assert are_together(zone, sets)
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_the_forecast_is_what_a_failure_does(zone, seed):
+    chance = random.Random(seed)
+    sets = populate(zone, chance)
+    if seed % 2:
+        zone.set("vm", chance.randrange(3), "HA_POLICY=NONE")
+    stranded, _ = forecast(zone)
+    zone.declare()
+    zone.restart()
+    assert {vm for vm, host in enumerate(zone.hosts()) if host == A} == stranded
+    assert are_together(zone, [set(vms) - stranded for vms in sets])
+
+
+@pytest.mark.parametrize("cause", ["flush", "failure"])
+def test_affined_vms_pass_over_a_host_that_has_room_for_only_one(zone, cause):
+    zone.group(RULES)
+    leave_room(zone, B, 80)
+    leave_room(zone, C, 200)
+    zone.deploy(host=C)
+    for _ in range(2):
+        deploy(zone, 50, role("pair"))
+    assert forecast(zone) == (set(), 0)
+    if cause == "flush":
+        assert flush(zone) == {}
+    else:
+        zone.declare()
+        zone.restart()
+    assert zone.hosts() == [C, C, C]
+
+
+def test_only_a_failure_moves_a_part_of_an_affined_set(zone):
+    zone.group(RULES)
+    for host in (B, C):
+        leave_room(zone, host, 80)
+        deploy(zone, 50, role("pair"))
+    assert flush(zone) == {
+        0: "Not enough MEMORY for all affined VMs on hosts: 1,2",
+        1: "It must stay with VM 0, to which it is affined",
+    }
+    zone.call("host.status", A, 0)
+    assert forecast(zone) == ({1}, 1)
+    zone.declare()
+    zone.restart()
+    assert zone.hosts() == [B, A]
 
 
 def test_earlier_vms_use_up_the_capacity(zone):

@@ -228,6 +228,69 @@ def test_affined_vms_leave_and_return_together(zone):
     assert zone.hosts() == [A, A]
 
 
+def deploy_pair(zone):
+    zone.group("ROLE=[NAME=web, POLICY=AFFINED]")
+    for _ in range(2):
+        zone.deploy(role("web"))
+
+
+@pytest.mark.parametrize(
+    ("obstacle", "culprit"), [("room", 0), ("lock", 1), ("requirement", 0), ("newcomer", 2)]
+)
+def test_affined_vms_return_together_or_not_at_all(zone, obstacle, culprit):
+    deploy_pair(zone)
+    zone.call("host.flush", A)
+    zone.maintain()
+    if obstacle == "room":
+        zone.deploy(cpu=3)
+    elif obstacle == "lock":
+        zone.call("vm.lock", 1, 1, False)
+    elif obstacle == "requirement":
+        zone.set("vm", 1, 'SCHED_REQUIREMENTS="ID != 0"')
+    else:
+        zone.deploy(role("web"), host=B)
+    zone.call("host.status", A, 0, True)
+    held = "BLOCKED", f"It must stay with VM {culprit}, to which it is affined"
+    assert held in zone.maintain().values()
+    assert zone.hosts([0, 1]) == [B, B]
+    assert problems(zone) == ["is back in service, but 2 of its VMs cannot return to it"]
+
+    if obstacle == "lock":
+        zone.call("vm.unlock", 1)
+    elif obstacle == "requirement":
+        zone.set("vm", 1, 'SCHED_REQUIREMENTS=""')
+    else:
+        zone.call("vm.action", "terminate-hard", 2)
+    zone.maintain()
+    assert (zone.hosts([0, 1]), problems(zone)) == ([A, A], [])
+
+
+@pytest.mark.parametrize("busy", [0, 1])
+def test_affined_vms_wait_for_one_that_is_busy(zone, busy):
+    deploy_pair(zone)
+    zone.call("vm.action", "poweroff", busy)
+    zone.call("host.flush", A)
+    assert standings(zone, finishes=False)[1 - busy] == "WAITING"
+    assert (standings(zone), zone.hosts()) == (["MOVED", "MOVED"], [B, B])
+
+
+def test_a_vm_that_is_held_back_keeps_its_affined_vms(zone):
+    deploy_pair(zone)
+    zone.call("host.flush", A)
+    zone.call("vm.action", "unresched", 1)
+    assert (standings(zone), zone.hosts()) == (["BLOCKED", "FAILED"], [A, A])
+
+
+def test_one_of_two_anti_affined_vms_returns(zone):
+    zone.group("ROLE=[NAME=web, POLICY=ANTI_AFFINED]")
+    for _ in range(2):
+        zone.deploy(role("web"))
+    zone.call("host.flush", A)
+    zone.maintain()
+    zone.call("host.status", A, 0, True)
+    assert (standings(zone), zone.hosts()) == (["MOVED", "BLOCKED"], [A, C])
+
+
 def test_a_vm_returns_only_to_the_first_host_that_it_left(zone):
     zone.deploy()
     for host in (A, B):

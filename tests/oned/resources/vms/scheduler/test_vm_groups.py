@@ -121,6 +121,16 @@ def test_a_choice_is_checked_again_against_migrations(zone):
     assert zone.next_host(first) == 1
 
 
+def test_a_locked_vm_keeps_a_rescheduled_affined_one(zone):
+    zone.group(TOGETHER)
+    for _ in range(2):
+        zone.call("vm.action", "resched", zone.deploy(role("a")))
+    zone.call("vm.lock", 1, 1, False)
+    screening = zone.known.decide(rescheduling.screen, 0, zone.offers())
+    with pytest.raises(Failure, match="must stay with VM 1"):
+        zone.known.decide(rescheduling.plan, 0, zone.offers(), screening)
+
+
 @pytest.mark.parametrize("cause", ["resched", "flush", "fence"])
 def test_affined_vms_only_move_together(zone, cause):
     zone.group(TOGETHER)

@@ -7,7 +7,7 @@ and quotas are checked for each VM alone.
 ``offers`` has the hosts and datastores that take VMs.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
@@ -24,7 +24,7 @@ from oned.resources.reactions.fencing import jobs, phases
 from oned.resources.vms.ha import evacuation, policy
 from oned.resources.vms.lifecycle import Run, restore_guard, store
 from oned.resources.vms.model import Vm
-from oned.resources.vms.scheduler.departures import Departures
+from oned.resources.vms.scheduler.departures import Departures, Terms, ordered
 from oned.resources.vms.scheduler.offers import Offers
 
 _VM_COST = 4 * OBJECT
@@ -102,19 +102,20 @@ class HostFailure:
         the cost of each step, so that the server can pause.
         """
         outlooks = {}
-        running = []
+        vms = []
         for oid in sorted(vm_ids):
-            if (vm := Vm.load(self._call.reader, oid)) and (outlook := self.examine(vm)):
-                outlooks[oid] = outlook
-                running.append(vm)
+            if vm := Vm.load(self._call.reader, oid):
+                vms.append(vm)
+                if outlook := self.examine(vm):
+                    outlooks[oid] = outlook
             yield _VM_COST
-        running.sort(
-            key=lambda vm: (bool(outlooks[vm.oid].obstacles), evacuation.restart_order(vm))
-        )
-        for vm in running:
+        running = [vm for vm in (yield from ordered(self._call, vms)) if vm.oid in outlooks]
+        waiting = {oid for oid, outlook in outlooks.items() if outlook.obstacles}
+        for vm in sorted(running, key=lambda vm: vm.oid in waiting):
             outlook = outlooks[vm.oid]
+            terms = _terms(outlooks, skipped=() if vm.oid in waiting else waiting)
             try:
-                yield from self._place(vm, is_recreated=outlook.is_recreated)
+                yield from self._departures.place(self._call, vm, terms)
             except Failure as failure:
                 obstacles = {Cause.PLACEMENT: f"No other host can take it. {failure.reason}"}
                 outlooks[vm.oid] = outlook._replace(obstacles=outlook.obstacles or obstacles)
@@ -152,14 +153,20 @@ class HostFailure:
             return f"On its host, datastore {store.name} is other storage than on the other hosts"
         return ""
 
-    def _place(self, vm: Vm, *, is_recreated: bool) -> Steps[None]:
-        """Book the best other host for a VM in this simulation, or raise ``Failure``."""
-        if is_recreated and vm.lock:
+
+def _terms(outlooks: Mapping[int, Outlook], skipped: Container[int]) -> Terms:
+    """Return the terms on which the VMs with ``outlooks`` restart, except the ``skipped`` ones."""
+
+    def is_recreated(vm: Vm) -> bool:
+        return vm.oid in outlooks and outlooks[vm.oid].is_recreated
+
+    def check(vm: Vm) -> None:
+        if vm.oid not in outlooks or vm.oid in skipped:
+            raise action_error(_WAITS)
+        if is_recreated(vm) and vm.lock:
             raise action_error("The scheduler skips it while it is locked")
-        target = yield from self._departures.choose(
-            self._call, vm, has_failed=True, is_recreated=is_recreated
-        )
-        self._departures.book(vm, target)
+
+    return Terms(check, has_failed=True, is_recreated=is_recreated)
 
 
 def inherited_policy(call: Call, vm: Vm) -> str:

@@ -13,7 +13,6 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.notifications import incidents
 from oned.resources.vms import affinity, lifecycle
-from oned.resources.vms.capacity import demand
 from oned.resources.vms.ha import policy
 from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import Role, Run, engine, restore_guard, store, takeover
@@ -21,17 +20,6 @@ from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import checks
 from oned.resources.vms.steps.power import UP
-
-
-def largest_first(call: Call, host_id: int) -> list[int]:
-    """Return a host's VM IDs by descending memory, which gives each the best chance to fit."""
-    vms = Vm.load_all(call.reader, call.load(Host, host_id).vms)
-    return [vm.oid for vm in sorted(vms, key=restart_order)]
-
-
-def restart_order(vm: Vm) -> tuple[int, int]:
-    """Return the key that sorts VMs by descending memory, and then by ID."""
-    return -demand.capacity(vm).memory_kb, vm.oid
 
 
 def has_fenced_home(call: Call, vm: Vm) -> bool:

@@ -17,6 +17,7 @@ scheduling    deploys pending VMs in batches, in the order of the ``backlog``
 window        delays VMs for SCHED_MAX_WND_TIME
 rescheduling  finds another host for a VM
 departures    plans the next hosts of all VMs of one host
+restarting    chooses the next hosts of a fenced host's VMs
 emptying      moves the VMs of a host in maintenance, as ``flushing`` plans
 optimizer     balances or packs; ``planning`` feeds it a cluster, and ``plans`` applies the result
 explanation   ``onevm why`` and dry runs

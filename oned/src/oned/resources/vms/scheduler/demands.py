@@ -38,6 +38,7 @@ def build_request(
     *,
     keeps_memory: bool = False,
     checks_quota: bool = True,
+    counts_followers: bool = True,
     planned: Mapping[int, int] | None = None,
 ) -> Request:
     """Return the capacity that a VM needs, and the tests that its first or next host must pass.
@@ -47,7 +48,8 @@ def build_request(
 
     ``keeps_memory`` means that the guest moves without a reboot. ``checks_quota`` also tests
     the quotas of clusters and datastores. ``planned`` has the target hosts of other VMs whose
-    migrations have not begun, by VM ID.
+    migrations have not begun, by VM ID. ``counts_followers`` also demands room for the affined VMs
+    that must follow it.
     """
     moves = vm.lifecycle_state.is_on_host
     may = owners.rights(call, owners.of(call, vm))
@@ -61,7 +63,8 @@ def build_request(
     group = affinity.load(call, vm, moves=moves, planned=planned)
     quota = cache(partial(_quota_refusal, call, vm)) if checks_quota else None
     # After a host failure, restarting some of the affined VMs is better than restarting none.
-    followers = group.followers if group and not evacuation.has_fenced_home(call, vm) else []
+    leads = group and counts_followers and not evacuation.has_fenced_home(call, vm)
+    followers = group.followers if group and leads else []
     needs = demand.capacity(vm)
 
     def refusal(oid: int) -> str:
@@ -92,7 +95,7 @@ def build_request(
         ),
         refusal=refusal,
         hardware_refusal=lambda host: hardware(offers.hosts[host]),
-        group_needs=_total(needs, *map(demand.capacity, followers)) if followers else None,
+        group_needs=total(needs, *map(demand.capacity, followers)) if followers else None,
         networks=cache(screening.networks.choose) if screening.networks else lambda _cluster: (),
         wants_restart=partial(policy.wants_restart, call, vm),
         mount_refusal=lambda host, store: _mount_refusal(call, vm, offers.hosts[host], store),
@@ -113,7 +116,8 @@ def _mount_refusal(call: Call, vm: Vm, host: Host, datastore: int) -> str:
     return ""
 
 
-def _total(*needs: Capacity) -> Capacity:
+def total(*needs: Capacity) -> Capacity:
+    """Return the sum of capacities."""
     return Capacity(*map(sum, zip(*needs, strict=True)))
 
 

@@ -4,31 +4,31 @@
 of a maintenance stops all further moves at once. ``offers`` has the available hosts.
 """
 
+from collections.abc import Iterable
 from enum import StrEnum
+from functools import partial
 from typing import NamedTuple
 
 from oned.model import work_phrases
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.slices import OBJECT, Steps
 from oned.model.calls.tasks import Status
 from oned.model.pools import xml
 from oned.resources.hosts import maintenance
 from oned.resources.hosts.maintenance import MAINTENANCES, MOVERS, Maintenance, Stage
 from oned.resources.hosts.model import INIT, Host
-from oned.resources.vms import callers, lifecycle
+from oned.resources.vms import affinity, callers, lifecycle
+from oned.resources.vms.ha import evacuation
 from oned.resources.vms.history import transitions
-from oned.resources.vms.lifecycle import Role, Run, group_membership, store
+from oned.resources.vms.lifecycle import Role, Run, store
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.resched import Resched
-from oned.resources.vms.scheduler import demands, flushing, rescheduling
-from oned.resources.vms.scheduler.choice import NoPlacement, examine
+from oned.resources.vms.scheduler import flushing, rescheduling
 from oned.resources.vms.scheduler.departures import Departures, in_order
-from oned.resources.vms.scheduler.offers import Offers
-from oned.resources.vms.scheduler.screening import Screening
 from oned.resources.vms.steps.migration.tables import ROUTES
 
 RETURN_SECONDS = 3600
@@ -186,28 +186,87 @@ def queue(call: Call, row: Maintenance) -> Steps[list[int]]:
 def plan(call: Call, row: Maintenance, oid: int, departures: Departures) -> Steps[int | None]:
     """Return the ID of the host to which the VM should begin to move now, or None.
 
-    A VM that must wait, for its own operation or for a host's other migrations, books its room in
-    ``departures`` all the same, so that no smaller VM takes it.
+    A VM that must wait, for its own operation, an affined VM or a host's other migrations, books
+    its room in ``departures`` all the same, so that no smaller VM takes it.
 
     Raises:
-        Failure: the VM may not move, or does not fit.
+        Failure: the VM or another of its party may not move, or they do not fit.
     """
     standing = progress(call, row, oid).standing
     is_returning = row.stage == Stage.RETURNING
-    if standing not in _DUE and (is_returning or standing is not Standing.BUSY):
+    if standing not in _DUE and standing is not Standing.BUSY:
         return None
     vm = call.load(Vm, oid)
     _check_may_move(call, row, vm)
     if is_returning:
-        _check_fits_again(
-            call, row, vm, departures.offers, (yield from departures.screen(call, vm))
-        )
-        target, other = row.host_id, vm.current_history.hid
-    elif (booked := (yield from flushing.plan(call, vm, departures))) is None:
-        return None
+        target = yield from _plan_return(call, row, vm, departures)
     else:
-        target = other = booked
-    return target if standing in _DUE and other not in rescheduling.busy_hosts(call) else None
+        target = yield from flushing.plan(call, vm, departures, partial(_check_may_go, call, row))
+    if target is None or standing not in _DUE:
+        return None
+    if not (yield from _is_party_ready(call, row, vm, departures.party(oid))):
+        return None
+    other = vm.current_history.hid if is_returning else target
+    return None if other in rescheduling.busy_hosts(call) else target
+
+
+def _plan_return(call: Call, row: Maintenance, vm: Vm, departures: Departures) -> Steps[int | None]:
+    """Book a VM on the host that it has left, and return that host's ID. Return None to wait.
+
+    Raises ``Failure`` unless the scheduler's rules allow the VM and its party there.
+    """
+    home = vm.current_history.hid
+    if home == row.host_id or ROUTES.get(call.reader, vm.oid):
+        return None
+    terms = flushing.terms(call, vm, departures.offers, partial(_check_may_go, call, row))
+    terms = terms._replace(target=row.host_id, assumed=_companions(call, row, vm))
+    try:
+        return (yield from departures.place(call, vm, terms))
+    except Failure:
+        # The host may only have to remove its earlier copy of an affined VM.
+        mates = (it.vm for it in affinity.mates(call, vm) if it.destination == home)
+        if (yield from _is_any_busy(call, row, (it for it in mates if it in terms.assumed))):
+            return None
+        raise
+
+
+def _is_party_ready(call: Call, row: Maintenance, vm: Vm, party: list[int]) -> Steps[bool]:
+    """Return True unless the VM's move would now part it from the affined VMs in ``party``.
+
+    The first of them begins once none is busy, and the others once it has begun. Raises ``Failure``
+    if its move was refused.
+    """
+    if not party[1:] or evacuation.has_fenced_home(call, vm):
+        return True
+    if vm.oid == party[0]:
+        return not (yield from _is_any_busy(call, row, party[1:]))
+    first = maintenance.mover(call, row, party[0])
+    if first.reason:
+        raise affinity.held_by(first.vm)
+    return bool(first.is_tried)
+
+
+def _is_any_busy(call: Call, row: Maintenance, vm_ids: Iterable[int]) -> Steps[bool]:
+    for oid in vm_ids:
+        if progress(call, row, oid).standing is Standing.BUSY:
+            return True
+        yield 2 * OBJECT
+    return False
+
+
+def _check_may_go(call: Call, row: Maintenance, vm: Vm) -> None:
+    """Raise ``Failure`` unless this round may still move the VM."""
+    _check_may_move(call, row, vm)
+    if row.stage == Stage.RETURNING and not _returns(call, row, vm.oid):
+        raise action_error("It has not come from the host")
+    if (now := progress(call, row, vm.oid)).standing is Standing.FAILED:
+        raise action_error(now.text)
+
+
+def _returns(call: Call, row: Maintenance, oid: int) -> bool:
+    """Return True if the VM is on the maintenance's list of VMs to bring back."""
+    mover = MOVERS.get(call.reader, row.host_id, oid)
+    return mover is not None and not mover.is_visitor
 
 
 def _check_may_move(call: Call, row: Maintenance, vm: Vm) -> None:
@@ -219,29 +278,12 @@ def _check_may_move(call: Call, row: Maintenance, vm: Vm) -> None:
     as_user.authorize(access.needs(lifecycle.right(as_user, "resched"), vm, Vm.KIND))
 
 
-def _check_fits_again(
-    call: Call, row: Maintenance, vm: Vm, offers: Offers, screening: Screening
-) -> None:
-    """Raise ``Failure`` unless the scheduler's rules allow the VM on the host that it has left."""
-    offer = next((offer for offer in offers.ranking if offer.oid == row.host_id), None)
-    if offer is None:
-        raise action_error(f"The host is not in service. See: onehost show {row.host_id}")
-    keeps_memory = rescheduling.keeps_memory(call, vm)
-    planned = _companions(call, row, vm)
-    request = demands.build_request(
-        call, vm, offers, screening, keeps_memory=keeps_memory, planned=planned
-    )
-    try:
-        examine(request, offer, [demands.own_datastore(call, vm)])
-    except NoPlacement as reason:
-        raise action_error(f"The host cannot take it back. {reason}") from None
-
-
 def _companions(call: Call, row: Maintenance, vm: Vm) -> dict[int, int]:
-    """Map the VMs that return with ``vm`` to their host, so that affined ones do not hold it."""
-    if row.stage != Stage.RETURNING or group_membership.of(vm) is None:
+    """Map ``vm`` and the affined VMs that return with it to their host, so none holds another."""
+    if row.stage != Stage.RETURNING:
         return {}
-    return dict.fromkeys(subjects(call, row), row.host_id)
+    ids = [vm.oid, *(it.vm for it in affinity.mates(call, vm) if _returns(call, row, it.vm))]
+    return dict.fromkeys(ids, row.host_id)
 
 
 def carry_out(call: Call, row: Maintenance, oid: int, host_id: int) -> None:

@@ -23,6 +23,12 @@ class Ranking:
         """Iterate over the hosts, first by fewest VMs and then by most free memory."""
         return iter(self._sorted)
 
+    def __contains__(self, oid: object) -> bool:
+        return oid in self._by_id
+
+    def __getitem__(self, oid: int) -> HostOffer:
+        return self._by_id[oid]
+
     def copy(self) -> Ranking:
         other = Ranking()
         other._by_id = self._by_id.copy()

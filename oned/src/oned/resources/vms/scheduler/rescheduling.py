@@ -63,13 +63,20 @@ def plan(call: Call, oid: int, offers: Offers, screening: Screening) -> int | No
     Return None if RESCHED is not set, or all hosts that fit are at their limit of migrations.
 
     Raises:
-        Failure: the VM is locked, or no other host fits.
+        Failure: the VM or an affined one on its host is locked, or no other host fits.
     """
     vm = call.load(Vm, oid)
     if not vm.resched:
         return None
     if vm.lock:
         raise action_error("It is locked")
+    if not evacuation.has_fenced_home(call, vm):
+        here = [
+            it.vm for it in affinity.mates(call, vm) if it.destination == vm.current_history.hid
+        ]
+        for mate in Vm.load_all(call.reader, here[: affinity.FOLLOWERS_MAX]):
+            if mate.lock:
+                raise affinity.held_by(mate.oid)
     busy = busy_hosts(call)
     chosen = choose_host(call, oid, offers, screening, busy)
     return None if chosen in busy else chosen
