@@ -33,7 +33,7 @@ _RULES = """\
 ## Repeated options
 
 Repeating `--filter`, `--list`, `--disk`, `--nic` or a similar list adds to that list.
-Giving two different values to an option that takes only one is an error.
+For any other option, the last value wins.
 
 ## Filters
 

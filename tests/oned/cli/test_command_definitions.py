@@ -11,7 +11,6 @@ import pytest
 
 from oned.cli import programs
 from oned.cli.abbreviations import Abbreviating
-from oned.cli.repetitions import RefusingRepetitions
 from oned.cli.server.main import oned
 from oned.cli.server.onedb import onedb
 
@@ -33,7 +32,6 @@ def test_help_describes_command_and_options(path, command):
     context = click.Context(command, info_name=path[-1])
     text = command.get_help(context)
     assert command.help
-    assert isinstance(command, RefusingRepetitions)
     assert "--help" in text
     for param in command.get_params(context):
         if isinstance(param, click.Option):

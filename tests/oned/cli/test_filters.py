@@ -1,13 +1,10 @@
-"""``--filter`` compares a column's value, and no repeated option is dropped."""
+"""``--filter`` compares a column's value, and a repeated list option adds up."""
 
 import time
 
-import click
 import pytest
 from lxml import etree
 
-from oned.cli import programs
-from oned.cli.command import ResourceCommand
 from oned.cli.declare.values import Measure
 from oned.cli.programs import oneacct, onedatastore, onehost, oneimage, oneuser, onevdc, onevm
 from oned.cli.programs.oneshowback import PROGRAM as SHOWBACK
@@ -145,32 +142,6 @@ def test_a_flags_condition_is_no_alternative():
     assert matching(MEMORY, "MEM<5G", **options) == "2048"
 
 
-@click.command("try", ResourceCommand)
-@click.option("-p", "--password")
-@click.option("--wait/--no-wait")
-@click.argument("words", nargs=-1)
-def command(**given):
-    return given["password"]
-
-
-@pytest.mark.parametrize("line", ["-p a --password=a", "--wait -pa --wait", "-p a -- -p b"])
-def test_a_repetition_that_changes_nothing_is_accepted(line):
-    assert command.main(line.split(), standalone_mode=False) == "a"
-
-
-@pytest.mark.parametrize(
-    ("line", "error"),
-    [
-        ("-p one x --pass two", "The option --password is repeated with different values"),
-        ("--wait --no-wait", "Give only one of --wait, --no-wait"),
-    ],
-)
-def test_another_value_for_an_option_is_refused(line, error):
-    with pytest.raises(click.UsageError, match=error):
-        command.main(line.split(), standalone_mode=False)
-
-
-def test_a_declared_option_is_refused_before_any_call():
-    line = "create --memory 1 --memory 2"
-    with pytest.raises(click.UsageError, match="--memory is repeated"):
-        programs.load("onevm").main(line.split(), standalone_mode=False)
+async def test_the_last_value_of_a_single_option_wins(typed):
+    line = "create --dry --cpu 1 --memory 100 --memory 200"
+    assert "MEMORY=200" in (await typed("onevm", *line.split()))[1].replace('"', "")

@@ -65,3 +65,10 @@ async def test_a_silent_host_is_named_and_can_be_given_up(run, zone):
         await run(*command, "--give-up", "kvm-c", *options)
         assert f"host kvm-c ({status})" in (await run(*command)).stdout
     assert (await run(*command, "--dismiss")).exit_code == 2
+
+
+async def test_a_named_gateway_is_looked_up_as_one(run, zone):
+    zone.compare()
+    unknown = await run("reclaim", "zone", "--gateway", "7")
+    assert "gateway 7 does not differ" in unknown.output
+    assert (await run("reclaim", "zone", "--gateway", "7", "--vm", "0")).exit_code == 2

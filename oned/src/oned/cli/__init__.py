@@ -12,7 +12,6 @@ client            the XML-RPC client
 failover          repeats a client's calls through a change of the leader
 known_servers     remembers the servers behind the saved endpoint
 command           usage texts, error messages and exit codes
-repetitions       refuses an option that is repeated with another value
 topics            groups the commands in ``--help`` by task, and gives them examples
 confirmation      the flag ``--confirm``, and the question that is asked without it
 authorities       finds and loads the CA certificates that the client trusts

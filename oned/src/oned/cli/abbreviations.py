@@ -5,11 +5,10 @@ from collections.abc import Sequence
 
 import click
 
-from oned.cli.repetitions import RefusingRepetitions
 from oned.cli.topics import ExampleCommand, TopicGroup
 
 
-class Abbreviating(RefusingRepetitions):
+class Abbreviating(click.Command):
     """A command that accepts unambiguous abbreviations of its long options."""
 
     later: Sequence[str] = ()

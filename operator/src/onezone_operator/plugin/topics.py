@@ -12,8 +12,6 @@ lazy import tomllib
 
 import click
 
-from onezone_operator.plugin.repetitions import RefusingRepetitions
-
 EVERYDAY = "Everyday commands"
 """The title of the first topic. The program's help shows the examples of its commands."""
 
@@ -40,7 +38,7 @@ def example(ctx: click.Context) -> str:
     return next((topic[name] for topic in topics if name in topic), "")
 
 
-class ExampleCommand(RefusingRepetitions):
+class ExampleCommand(click.Command):
     """A command whose help shows its example below the description."""
 
     def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -50,7 +48,7 @@ class ExampleCommand(RefusingRepetitions):
                 formatter.write(f"  {line}\n")
 
 
-class TopicGroup(RefusingRepetitions, click.Group):
+class TopicGroup(click.Group):
     """A group whose help lists its commands by topic.
 
     Attributes:
