@@ -18,7 +18,13 @@ from oned.resources.vms.history.spans import SPANS
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 from tests.oned.resources.support.accounting import HOUR, accounted, after, listed
-from tests.oned.resources.support.decisions import ALICE, ONEADMIN, Known
+from tests.oned.resources.support.decisions import (
+    ALICE,
+    METHODS,
+    ONEADMIN,
+    Known,
+    new_call,
+)
 from tests.oned.resources.support.life_cycle import Cloud
 
 START = 1_704_067_200 - 100 * HOUR  # 100 hours before 2024
@@ -61,6 +67,25 @@ def test_a_price_applies_from_its_change_and_calculate_only_reaches_this_month(c
     for period in (ALWAYS, (12, 2023, 12, 2023)):
         cloud.admin("vmpool.calculateshowback", *period)
         assert bills(cloud, "MONTH CPU_COST") == ["12 200", "1 60"]
+
+
+@pytest.mark.parametrize(
+    ("period", "warning"),
+    [
+        (ALWAYS, ""),
+        ((1, 2024, 1, 2024), ""),
+        ((12, 2023, 12, 2023), "Nothing has changed"),
+        ((2, 2024, -1, -1), "Nothing has changed"),
+        ((12, 2023, -1, -1), "The bills of 1 of the past months have not changed"),
+    ],
+)
+def test_calculate_warns_of_the_months_that_it_leaves_alone(cloud, period, warning):
+    set_prices(cloud, "CPU_COST=2")
+    cloud.start(ONE_CPU)
+    after(cloud, 110)
+    call = new_call(cloud.known, ONEADMIN)
+    METHODS.get("one.vmpool.calculateshowback").handler(call, *period)
+    assert "".join(call.warnings).partition(".")[0] == warning
 
 
 def test_a_zone_without_prices_stays_free_for_its_past(cloud):

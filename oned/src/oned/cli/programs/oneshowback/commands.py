@@ -15,8 +15,20 @@ lazy from oned.cli.toolkit.documents import print_document
 lazy from oned.cli.toolkit.session import Session
 
 _MONTH = click.DateTime(["%m/%Y", "%Y-%m", *reports.TIME.formats])
-_start = click.option("-s", "--start", type=_MONTH, metavar="MM/YYYY", help="The first month")
-_end = click.option("-e", "--end", type=_MONTH, metavar="MM/YYYY", help="The last month")
+_start = click.option(
+    "-s",
+    "--start",
+    type=_MONTH,
+    metavar="MM/YYYY",
+    help="The first month. A date stands for its whole month",
+)
+_end = click.option(
+    "-e",
+    "--end",
+    type=_MONTH,
+    metavar="MM/YYYY",
+    help="The last month, which is included. A date stands for its whole month",
+)
 
 oneshowback = ResourceGroup(name="oneshowback", help="Report the monthly cost of VMs and storage.")
 

@@ -25,6 +25,7 @@ from oned.resources.vms.history.ledger import LEDGER
 YEARS = range(1970, 3000)
 ALL = range(12 * YEARS.start, 12 * YEARS.stop)
 _PURGED = "ONED_ACCOUNTING_PURGED"
+_ONLY_CURRENT = "The present prices apply only to the current month: past months keep theirs."
 
 
 class Calculation(NamedTuple):
@@ -156,6 +157,7 @@ def calculate(draft: Draft, wanted: range) -> None:
 
     A past month keeps its prices. If it was calculated before its end, it is completed at these.
     If ``wanted`` has a start, OpenNebula's bills are replaced by ours, at the zone's first prices.
+    The reply warns if months that were asked for stay as they are.
 
     Raises:
         Failure: the zone's time is in doubt, so that the current month may have ended.
@@ -167,6 +169,7 @@ def calculate(draft: Draft, wanted: range) -> None:
         return
     current = month_at(call.now)
     replaced = _used(call) if wanted.start > ALL.start else ()
+    changed = set()
     for month in (it for it in billed(call).values() if it.number in wanted):
         end = start_of(month.number + 1)
         if month.is_imported and month.number in replaced:
@@ -174,6 +177,14 @@ def calculate(draft: Draft, wanted: range) -> None:
             draft.put(CALCULATED, Calculation.of(month.number, end, first))
         elif month.calculation and month.number < current and not month.is_complete:
             draft.put(CALCULATED, month.calculation._replace(cutoff=end))
+        else:
+            continue
+        changed.add(month.number)
+    past = range(wanted.start, min(wanted.stop, current))
+    if current not in wanted and not changed:
+        call.warn(f"Nothing has changed. {_ONLY_CURRENT}")
+    elif wanted.start > ALL.start and (kept := len(past) - len(changed)) > 0:
+        call.warn(f"The bills of {kept} of the past months have not changed. {_ONLY_CURRENT}")
     if current in wanted:
         if not call.is_time_sure():
             raise transient("The zone's time is in doubt. See: onezone check")
