@@ -156,7 +156,11 @@ def _clone(call: Call, oid: int, name: str, hold: bool) -> int:
         template = _for_caller(call, vm, template)
         call.warn_of(template)
         template.set("NAME", name)
-        origin = Origin(Template.stored(template), is_trusted=_is_trusted(vm, template))
+        origin = Origin(
+            Template.stored(template),
+            is_trusted=_is_trusted(vm, template),
+            is_offer=call.author.is_admin,
+        )
         clone = allocation.allocate(draft, template, hold=hold, origin=origin)
         authorized_keys.warn_of_foreign(call, clone, "The clone keeps")
         return clone.oid

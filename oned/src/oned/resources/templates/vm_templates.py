@@ -11,7 +11,7 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import UPDATED, Draft
+from oned.model.calls.draft import DELETED, UPDATED, Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
 from oned.model.calls.registry import (
     WHOLE_REQUEST,
@@ -53,7 +53,7 @@ from oned.resources.templates import own_images, template_details
 from oned.resources.templates.service_owners import for_service_owner
 from oned.resources.vms import attributes
 from oned.resources.vms.contextualization import authorized_keys
-from oned.resources.vms.definition import allocation, client_saves, concealing, spec
+from oned.resources.vms.definition import allocation, client_saves, concealing, pricing, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.scheduler import explanation
@@ -149,6 +149,8 @@ RESOURCE: Resource[VmTemplate] = Resource(
 )
 ownership.CHOWNED.of(VmTemplate)(authorized_keys.warn_after_chown)
 UPDATED.of(VmTemplate)(own_images.record_declared)
+UPDATED.of(VmTemplate)(pricing.note_update)
+DELETED.of(VmTemplate)(pricing.note_deletion)
 weak_references.declare(
     VmTemplate,
     "template",
@@ -408,7 +410,8 @@ def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
     origin = Origin(
         Template.stored(new),
         is_trusted=AUTHORSHIP.is_trusted(call, source),
-        is_offer=authorship.is_of_administrators(source),
+        is_offer=pricing.is_offer(call, source),
+        extra=frozenset(extra.names()),
     )
     acting.check_stored(call, source, extra, is_trusted=origin.is_trusted)
     if not origin.is_trusted and authorship.is_of_administrators(source):

@@ -15,7 +15,8 @@ class Origin:
         template: the VM template, without extra attributes. Empty for ``one.vm.allocate``.
         warnings: about values that are accepted but do not apply as written.
         is_trusted: an administrator wrote the privileged values of the VM template.
-        is_offer: the VM template belongs to the administrators, who so agree to its prices.
+        is_offer: the administrators agree to the prices of the VM template: see ``pricing``.
+        extra: the names of the extra attributes.
         fixed: attributes of TEMPLATE that only the server sets, such as VROUTER_ID.
     """
 
@@ -23,6 +24,7 @@ class Origin:
     warnings: list[str] = field(default_factory=list)
     is_trusted: bool = False
     is_offer: bool = False
+    extra: frozenset[str] = frozenset()
     fixed: dict[str, str] = field(default_factory=dict)
 
     def log_lines(self) -> list[str]:

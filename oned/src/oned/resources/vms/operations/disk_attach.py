@@ -1,11 +1,14 @@
 """Attaches a disk to a VM, for ``one.vm.attach``."""
 
+from msgspec import UNSET, UnsetType
+
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
 from oned.resources.vms.backups import settings as backups
+from oned.resources.vms.definition import pricing
 from oned.resources.vms.definition.spec import SIZE_MAX
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -34,6 +37,7 @@ class AttachDisk(Operation):
     given: dict[str, str]
     disk_id: int = -1
     may_be_in_use: bool = False
+    former_prices: dict[str, str] | UnsetType = UNSET
 
     def begin(self, run: Run) -> Next:
         """Add the disk to the VM, marked as being attached, and continue with ``create``."""
@@ -46,6 +50,7 @@ class AttachDisk(Operation):
         run.warn(*origin.log_lines(), *backups.notes(configured, run.call))
         devices.mark(run.vm, "DISK", self.disk_id)
         run.split_record(_HISTORY_ACTION)
+        self.former_prices = pricing.enlarge(run.call, run.vm, pricing.DISK) or UNSET
         return self.create
 
     @step(_STATE, seconds=COPY_SECONDS)
@@ -112,6 +117,7 @@ class AttachDisk(Operation):
     def abort(self, run: Run) -> State:
         """Remove the disk from the VM, and return the state that the VM began in."""
         devices.remove_disk(run.draft, run.vm, self.disk_id)
+        pricing.undo(run.vm, self.former_prices or {})
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:

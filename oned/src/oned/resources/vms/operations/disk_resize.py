@@ -1,5 +1,7 @@
 """Grows a VM's disk, for ``one.vm.diskresize``."""
 
+from msgspec import UNSET, UnsetType
+
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
@@ -7,6 +9,7 @@ from oned.model.calls.registry import Registry, integer, string
 from oned.model.vm_states import State
 from oned.resources.images.attributes import SIZE
 from oned.resources.vms.backups import settings as backups
+from oned.resources.vms.definition import pricing
 from oned.resources.vms.lifecycle import ABORT, COMMIT, COPY_SECONDS, Kind, Next, Run, right, step
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.hotplug.methods import start
@@ -29,6 +32,7 @@ class ResizeDisk(DiskChange):
 
     size_mb: int
     former_mb: int = 0
+    former_prices: dict[str, str] | UnsetType = UNSET
 
     def begin(self, run: Run) -> Next:
         """Validate and record the new size, reserve the space, and continue with ``grow``.
@@ -54,6 +58,7 @@ class ResizeDisk(DiskChange):
         run.split_record(_HISTORY_ACTION)
         backups.rewrite_disk(run.call, run.vm, self.disk_id)
         records.set_size(run.draft, run.vm, self.disk_id, self.size_mb, check=True)
+        self.former_prices = pricing.enlarge(run.call, run.vm, pricing.DISK) or UNSET
         return self.grow
 
     @step(_STATE, seconds=COPY_SECONDS)
@@ -71,8 +76,9 @@ class ResizeDisk(DiskChange):
         return COMMIT if found["size_mb"] >= self.size_mb else ABORT
 
     def abort(self, run: Run) -> State:
-        """Restore the disk's recorded size, and return the state that the VM began in."""
+        """Restore the disk's recorded size and price, and return the state that the VM began in."""
         records.set_size(run.draft, run.vm, self.disk_id, self.former_mb)
+        pricing.undo(run.vm, self.former_prices or {})
         return run.began_in
 
 

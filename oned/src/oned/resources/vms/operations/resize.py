@@ -2,6 +2,8 @@
 
 from decimal import Decimal
 
+from msgspec import UNSET, UnsetType
+
 from oned.agent.protocol import Result, Work, guests
 from oned.model.access.permissions import Right
 from oned.model.calls import wording
@@ -56,6 +58,7 @@ class Resize(Operation):
     old: Size
     new: Size
     enforce: bool = True
+    former_prices: dict[str, str] | UnsetType = UNSET
 
     def begin(self, run: Run) -> Next:
         """Validate the new size, write it into the VM, and commit unless a running guest must
@@ -82,6 +85,11 @@ class Resize(Operation):
             numa.resize(vm)
             run.refit_home()
         domain.check(run.call, vm)
+        grows = {
+            pricing.CPU: self.new.cpu > self.old.cpu or self.new.vcpus > self.old.vcpus,
+            pricing.MEMORY: self.new.memory_mb > self.old.memory_mb,
+        }
+        self.former_prices = pricing.enlarge(run.call, vm, *filter(grows.get, grows)) or UNSET
         if run.began_in.is_on_host:
             home = run.placement(Role.HOME)
             if self.enforce:
@@ -117,6 +125,7 @@ class Resize(Operation):
         """
         if result["outcome"] == "done" or result.get("running") is False:
             _settle(run, self.old)
+            pricing.undo(run.vm, self.former_prices or {})
         return ABORT
 
     def recover(self, run: Run, *, success: bool) -> Next:
