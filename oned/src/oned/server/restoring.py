@@ -37,7 +37,7 @@ from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.precautions import Findings
 from oned.resources.zone.standby import following
 from oned.server import lost_changes, stored_settings
-from oned.storage import backup
+from oned.storage import backup, snapshot
 from oned.storage.archive import local_log, replay, targets
 from oned.storage.archive.catalog import History
 from oned.storage.archive.files import Archive
@@ -186,6 +186,8 @@ def restore(
         else:
             call = _call(store, config)
             future = _future(source, store, former, config, outcome.warnings)
+            saved_at = snapshot.read_header(source.snapshot).changed_at
+            future.time = outcome.time_us // 10**6 if outcome.time_us else saved_at
             later = _later_membership(former, future)
             hold = _waits_for_rollback(federated.why_no_rollback(own, later), rollback, outcome)
             outcome.federation = federated.notes(own, later, is_held=hold)
@@ -315,6 +317,7 @@ def take_precautions(
     """
     search = lost_changes.Search(store, outcome.warnings)
     call = _call(store, config)
+    search.future.time = snapshot.changed_at(store.rows, store.state.applied)
     search.read_databases(store.path)
     search.read_configured_archive(config, store.path.parent, keyring)
     outcome.findings = precautions.take(_draft(call), search.future)

@@ -8,7 +8,7 @@ backup`` writes the same format.
 import gzip
 import hashlib
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
@@ -79,6 +79,11 @@ def checksum(path: Path) -> str:
     return digest.hexdigest()
 
 
+def changed_at(rows: Callable[[str, tuple[int]], Sequence[Any]], index: int) -> int:
+    """Return when a database received the log entry ``index``, or 0. ``rows`` runs a query."""
+    return int(rows(_CHANGED_AT, (index,))[0][0])
+
+
 def export(connection: Connection, path: Path) -> Header:
     """Write a snapshot at the applied index to ``path``, and return its header.
 
@@ -87,8 +92,8 @@ def export(connection: Connection, path: Path) -> Header:
     connection.execute("BEGIN")
     state = server_state.load(connection)
     term, configuration = position(connection, state)
-    (changed_at,) = connection.execute(_CHANGED_AT, (state.applied,)).fetchone()
-    header = Header(FORMAT, state.zone_uuid, state.applied, term, configuration, changed_at)
+    (time,) = connection.execute(_CHANGED_AT, (state.applied,)).fetchone()
+    header = Header(FORMAT, state.zone_uuid, state.applied, term, configuration, time)
     write(connection, header, path)
     connection.execute("ROLLBACK")
     return header

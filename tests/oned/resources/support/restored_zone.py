@@ -30,6 +30,7 @@ class Copy:
     def __init__(self, known, index):
         known._connection.commit()
         self.content, self.index = known._connection.serialize(), index
+        self.time = known.now
 
     def rows(self, sql, parameters=()):
         connection = sqlite3.connect(":memory:")
@@ -99,6 +100,7 @@ class RestoredZone(Zone):
         source.backup(self.known._connection)
         source.close()
         future = Future.after(self.known, backup.index)
+        future.time = backup.time
         for copy in later:
             future.add(copy, copy.index)
         self.known.now += 1

@@ -184,7 +184,7 @@ def shown(record: Record, details: Details | None = None) -> dict[str, Any]:
             subject["name"] = name
     fields: dict[str, Any] = {
         "id": record.id or None,
-        "time": _iso(record.time),
+        "time": iso_time(record.time),
         "user": details.user,
         "uid": record.caller_id,
         "gid": record.group_id,
@@ -234,6 +234,6 @@ def line(fields: dict[str, Any]) -> str:
 
 
 @lru_cache(maxsize=4)
-def _iso(seconds: int) -> str:
+def iso_time(seconds: int) -> str:
     """Format a Unix time as ISO 8601 in UTC."""
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

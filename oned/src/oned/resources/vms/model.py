@@ -78,6 +78,12 @@ class HistoryRecord:
         assert record is not None
         return record
 
+    @property
+    def last_time(self) -> int:
+        """The latest time in the record."""
+        phases = self.pstime, self.petime, self.rstime, self.retime, self.estime, self.eetime
+        return max(self.stime, self.etime, *phases)
+
     def close(self, now: int) -> None:
         """Set the end time of the record, and of each started phase, to ``now`` if it is unset."""
         for phase in ("", "p", "r", "e"):

@@ -31,6 +31,7 @@ from oned.raft.types import Term
 from oned.resources.zone.restores import original, reverts
 from oned.resources.zone.restores.future import Future
 from oned.server import lost_changes
+from oned.storage import snapshot
 from oned.transactions.changes import Changes
 
 HOSTS_SECONDS = 5.0
@@ -218,6 +219,7 @@ class RevertCheck:
         except OSError as error:  # also the timeout
             warnings.append(f"the archive was not read to its end: {describe(error)}")
             future = Future.after(store, kept)
+        future.time = snapshot.changed_at(store.rows, kept)
         for warning in warnings:
             _log.warning("a later copy of the zone is left out", reason=warning)
         return future

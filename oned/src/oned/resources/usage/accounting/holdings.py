@@ -14,7 +14,7 @@ from oned.resources.images.model import Image
 from oned.resources.networks.model import Network
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
-from oned.resources.vms.history import spans
+from oned.resources.vms.history import ledger, spans
 from oned.resources.vms.history.spans import NEVER, OPEN_SCALE, SPANS, Billed, Item, Meter, Span
 from oned.resources.vms.model import Vm, cached_by_spec
 from oned.resources.vms.storage import stored_files
@@ -89,12 +89,13 @@ def track(draft: Draft, found: PoolObject, *, is_deleted: bool = False) -> None:
     kind, items = held[0].value, "" if is_deleted else held[1]
     key = kind, found.oid, NEVER
     stored = draft.get(SPANS, *key)
+    if items and not stored and isinstance(found, Vm) and ledger.is_cut_off(draft, found):
+        return
     start = call.now
     if stored and (stored.uid, stored.gid, stored.items) == (found.uid, found.gid, items):
         start = stored.stime
     elif stored and stored.stime < start:
-        scale = spans.scale(stored.stime, start)
-        draft.put(SPANS, stored._replace(part=NEVER + start, scale=scale, etime=start))
+        draft.put(SPANS, spans.ended(stored, start))
     if items:
         period = OPEN_SCALE, start, 0, 0, 0
         names = found.name, found.uname, found.gname

@@ -31,6 +31,8 @@ def track(draft: Draft, vm: Vm) -> None:
         return
     row = ledger.opened(vm, record)
     stored = draft.get(LEDGER, row.oid)
+    if stored and stored.etime and ledger.is_cut_off(draft, vm):
+        return
     span = spans.stay(vm, record)
     figures = draft.get(SPANS, *span[:3]) if call.has(SPANS.level) else span
     if record.stime < call.now:

@@ -1,17 +1,19 @@
 """Builds and stores the accounting row of each history record, one stay of a VM on a host.
 
 The row has the VM's owner and size during that stay. It never changes once the record has ended.
+After a restore, the usage of a VM that has ended on its host is cut off before its record ends.
 """
 
 from dataclasses import replace
 from typing import NamedTuple
 
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import series
 from oned.model.tables.table import Table
 from oned.resources.vms.history import spans
-from oned.resources.vms.history.spans import NEVER, OPEN_SCALE, SPANS
+from oned.resources.vms.history.spans import NEVER, OPEN_SCALE, SPANS, Billed
 from oned.resources.vms.model import HistoryRecord, Outline, Vm
 from oned.template import Attribute, Template, Vector
 
@@ -91,6 +93,37 @@ def close(draft: Draft, record: HistoryRecord) -> None:
         vm = call.peek(Vm, record.oid) or draft.edit(Vm, record.oid)  # A reclaimed VM may be new.
         draft.put(LEDGER, closed(replace(vm, template=_recorded(vm.template)), record, counters))
         store_span(draft, vm, record)
+
+
+def cut_off(draft: Draft, vm: Vm, *, stay_end: int, holding_end: int) -> None:
+    """End a VM's open accounting row and its holding at past times, and leave the VM as it is.
+
+    They stay ended while its standing is ENDED. With any other, the VM's next write opens the row
+    again, and begins a new holding.
+    """
+    if vm.record and (row := draft.get(LEDGER, series.key(vm.oid, vm.record.seq))):
+        if not row.etime:
+            record = replace(vm.record)
+            record.close(max(stay_end, record.last_time))
+            summary = replace(vm, template=_recorded(vm.template))
+            draft.put(LEDGER, closed(summary, record, row.traffic))
+            store_span(draft, vm, record)
+    if holding := draft.get(SPANS, Billed.VM.value, vm.oid, NEVER):
+        draft.delete(SPANS, *holding[:3])
+        if holding.stime < holding_end:
+            draft.put(SPANS, spans.ended(holding, holding_end))
+
+
+def is_cut_off(draft: Draft, vm: Vm) -> bool:
+    """Return True if a restored zone has found that the VM has ended, so that it uses nothing."""
+    is_new = vm.stime == draft.call.now and vm.record is None  # This saves a read.
+    return not is_new and comparison.drafted_standing(draft, vm.oid) is comparison.Standing.ENDED
+
+
+def accounted_end(draft: Draft, record: HistoryRecord) -> int:
+    """Return the end of a history record's accounting row, or 0 if that is open."""
+    row = draft.get(LEDGER, series.key(record.oid, record.seq))
+    return row.etime if row else 0
 
 
 def store_span(draft: Draft, vm: Vm, record: HistoryRecord) -> None:

@@ -109,6 +109,11 @@ def scale(start: int, end: int) -> int:
     return max(end - start, 0).bit_length() if end else OPEN_SCALE
 
 
+def ended(holding: Span, time: int) -> Span:
+    """Return the row that an open holding becomes when it ends at ``time``."""
+    return holding._replace(part=NEVER + time, scale=scale(holding.stime, time), etime=time)
+
+
 def encode(items: Iterable[Item]) -> str:
     """Return the items with an amount as text, such as "cpu:0.5:3 memory:128:"."""
     return " ".join([f"{meter}:{amount}:{detail}" for meter, amount, detail in items if amount])

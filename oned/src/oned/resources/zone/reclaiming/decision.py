@@ -10,13 +10,14 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from oned.model import comparison
+from oned.model.audit.records import iso_time
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import usage
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
-from oned.resources.vms.history import transitions
+from oned.resources.vms.history import ledger, transitions
 from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.lifecycle.run import Run
 from oned.resources.vms.machine import uuids
@@ -98,6 +99,9 @@ def _reclaim(draft: Draft, group: Sequence[Difference], *, is_forced: bool) -> l
             own = _book(Intake(draft, record), member, former)
         else:
             own = ["it ends in the database; nothing is deleted on any host"]
+            if former and former.record:
+                until = iso_time(former.record.etime or draft.call.now)
+                own.append(f"its stay on a host is billed until {until}")
             if former and not member.is_terminated:
                 comparison.PRESUMED.put(draft, member.vm, value=True)
                 own.append("if it is on a host that the zone lacks, add that, and reclaim again")
@@ -135,6 +139,8 @@ def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
 def _end(run: Run) -> None:
     """Mark the VM of ``run`` as DONE, release all its resources, and note that in its log."""
     vm = run.vm
+    if vm.record and (end := ledger.accounted_end(run.draft, vm.record)):
+        vm.record.close(end)
     teardown.set_saving(vm, "NO")  # Its termination has saved the persistent disks.
     vm.state, vm.lcm_state = teardown.end_vm(run).value
     run.log("I", f"reclaimed by {run.call.caller.uname} as terminated; new state is DONE")

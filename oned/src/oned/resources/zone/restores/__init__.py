@@ -18,7 +18,8 @@ Begin with ``precautions``, then read ``progress`` and ``judging``.
 - ``judging`` collects that evidence, ``verdicts`` evaluates it, and ``contrast`` compares versions
 - ``definitions`` splits a version into the parts that are compared
 - ``differences`` stores a verdict, with ``reservations`` and ``holds``
-- ``gateways`` does all that for gateways
+- ``billing`` stops billing a VM that has ended
+- ``gateways`` compares gateways
 - ``progress`` has the transactions of ``controller.comparer``
 - ``methods`` has ``one.zone.differences`` and ``one.zone.giveup``
 - ``copies`` keeps the zone inactive while ``original`` finds the zone that it was copied from alive

@@ -19,7 +19,7 @@ from oned.model.vm_states import State
 from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.model import Vm
 from oned.resources.vms.records.building import Builder
-from oned.resources.zone.restores import baseline, differences, holds, sources
+from oned.resources.zone.restores import baseline, billing, differences, holds, sources
 from oned.resources.zone.restores.differences import Difference, Kind
 
 _DONE = State.DONE.value[0]
@@ -81,9 +81,11 @@ class Future:
         counters: the highest ID that was given, by table.
         vms: a summary of each VM that has a record in ``evidence``.
         ended: the VMs that were terminated.
+        ends: when they were, as far as that is known.
         block: the last block of shared IDs that the zone began.
         federation: its later members and expulsions.
         point: that of the restored database, if it is known.
+        time: when that database last changed, or 0.
         known: the last entry of each history that the restored database or a copy has.
         evidence: by VM, its newest record or termination, and where a comparison has seen it.
         hosts: the hypervisors of the newest copy, and those that its comparison had added.
@@ -92,9 +94,11 @@ class Future:
     counters: dict[str, int] = field(default_factory=dict)
     vms: dict[int, Footprint] = field(default_factory=dict)
     ended: set[int] = field(default_factory=set)
+    ends: dict[int, billing.End] = field(default_factory=dict)
     block: int = 0
     federation: membership.Later | None = None
     point: Stamp | None = None
+    time: int = 0
     known: dict[str, int] = field(default_factory=dict)
     evidence: dict[int, Difference] = field(default_factory=dict)
     hosts: list[Source] = field(default_factory=list)
@@ -158,8 +162,10 @@ class Future:
         for difference in differences.ROWS.values(reader):
             self._offer(difference, difference.record.vm() if difference.record else None)
         presumed = set(map(int, comparison.PRESUMED.keys(reader)))
-        for row in reader.scan("SELECT oid FROM vm_pool WHERE state = ?", (_DONE,)):
+        for row in reader.scan("SELECT oid, body FROM vm_pool WHERE state = ?", (_DONE,)):
             if (oid := int(row[0] or 0)) not in presumed:
+                end = billing.End.of(str(row[1]))
+                self.ends[oid] = min(end, self.ends.get(oid, end))
                 self._offer(Difference(vm=oid, kind=Kind.ENDED, newest=stamp, is_terminated=True))
         unconfirmed = {oid for oid, _ in comparison.unconfirmed(reader)}
         builder = Builder(_reading(reader), stamp.applied)

@@ -4,6 +4,7 @@ Hosts answer in any order, and again after a failover. So each verdict is made f
 that is stored for the VM, and replaces the former one.
 """
 
+from collections.abc import Mapping
 from functools import cached_property
 from itertools import islice
 
@@ -26,7 +27,7 @@ from oned.resources.vms.records import building
 from oned.resources.vms.records.model import subject_of
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.resources.vms.storage import volumes
-from oned.resources.zone.restores import baseline, differences, former_ids, holds, sources
+from oned.resources.zone.restores import baseline, billing, differences, former_ids, holds, sources
 from oned.resources.zone.restores.contrast import Version
 from oned.resources.zone.restores.differences import Difference, Kind
 from oned.resources.zone.restores.sightings import Sighting, is_detached
@@ -43,9 +44,13 @@ AGREED = JsonRows(f"{comparison.PREFIX}AGREED_", Stamp)
 
 
 class Judge:
-    """Adds evidence about VMs to a draft, at most once for each VM."""
+    """Adds evidence about VMs to a draft, at most once for each VM.
 
-    def __init__(self, draft: Draft) -> None:
+    ``ends`` says when VMs were terminated, according to later copies of the database.
+    """
+
+    def __init__(self, draft: Draft, ends: Mapping[int, billing.End] | None = None) -> None:
+        self._ends = ends or {}
         self._draft = draft
         self._call = draft.call
         restored = baseline.ROW.drafted(draft)
@@ -270,8 +275,8 @@ class Judge:
 
         The ID counters are raised past the VM and the unshared objects in its record, unless it has
         no record and an implausibly high ID. Hosts that only the record names are added to those
-        that the comparison waits for. A VM that has ended is not locked, and its held-back
-        termination may continue.
+        that the comparison waits for. A VM that has ended is neither locked nor billed any
+        longer, and its held-back termination may continue.
         """
         name = f"one-{case.vm}"
         if known and case.is_managed:
@@ -284,8 +289,11 @@ class Judge:
             self._draft, replace(case, name=name, reasons=reasons, conflicts=conflicts)
         )
         AGREED.put(self._draft, case.vm, None)
-        if known and case.kind is Kind.ENDED and known.activity in restore_guard.ENDINGS:
-            holds.release_orders(self._draft, known.vm)
+        if known and case.kind is Kind.ENDED:
+            end = self._ends.get(case.vm, billing.UNKNOWN)
+            billing.stop(self._draft, known.vm, case.record, end)
+            if known.activity in restore_guard.ENDINGS:
+                holds.release_orders(self._draft, known.vm)
         if case.record or case.vm <= self._baseline.last_vm + IDS_AHEAD_MAX:
             self._draft.skip_ids(Vm.KIND.table, min(case.vm, counters.OID_MAX - 1))
         if case.record:

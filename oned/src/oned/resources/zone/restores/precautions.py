@@ -28,6 +28,7 @@ from oned.resources.vms.schedules import recurrence
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.resources.zone.restores import (
     baseline,
+    billing,
     differences,
     former_ids,
     holds,
@@ -143,6 +144,7 @@ def _open_comparison(draft: Draft, future: Future) -> None:
     """
     reader = draft.call.reader
     baseline.begin(draft, future.point, future.known)
+    billing.begin(draft, future.time)
     if sources.begin(draft, future.hosts):
         hosts = sources.host_outlines(reader).values()
         simulated = {oid for host in hosts if host.vm_mad == orders.DUMMY for oid in host.vms}
@@ -160,7 +162,7 @@ def _take_lost_changes(draft: Draft, future: Future, findings: Findings) -> None
     images.
     """
     call = draft.call
-    judge = Judge(draft)
+    judge = Judge(draft, future.ends)
     stored = set(differences.ids(call.reader))
     oids = future.evidence.keys() - (future.ended - _live(call.reader) - stored)
     for oid in sorted(oids):

@@ -191,7 +191,7 @@ def _future(position: Standby) -> Future:
     data.
     """
     rebuilds = position.history.partition(".")[0].split("-")[2:]
-    return Future(known=dict.fromkeys(rebuilds, position.index))
+    return Future(known=dict.fromkeys(rebuilds, position.index), time=position.time_us // 10**6)
 
 
 def _replace_key(draft: Draft) -> list[str]:
