@@ -17,7 +17,7 @@ from oned.resources.reactions import results
 from oned.resources.vms import batches
 from oned.resources.vms.history import transitions
 from oned.resources.vms.model import Vm
-from tests.oned.controller.test_many_hosts import COMMIT_SECONDS, HOSTS, Leader
+from tests.oned.controller.simulated_leader import COMMIT_SECONDS, HOSTS, Leader
 from tests.oned.resources.support.decisions import ONEADMIN, Known, new_call
 from tests.oned.resources.support.life_cycle import REPORT, Cloud
 

@@ -26,6 +26,8 @@ EXAMPLES = long_inputs.examples(
         "vm.update 1 'SCHED_REQUIREMENTS=\"ID>0\" SCHED_RANK=ID' 1",
         "vmpool.info -2 -1 -1 -1",
         "vmpool.infoset 0 no",
+        "hook.setscript a.sh IyEvYmluL3NoCg==",
+        "hook.setscript a.sh IyEvYmluL3NoCg==; hook.delscript a.sh",
         "vmpool.showbacktotals user -2 -1 -1 -1 -1",
         "system.find one.vmpool.info NAME=web -2",
         "user.logout 1700000000-0000000000000000",
