@@ -24,6 +24,7 @@ EXCEPTIONS = {
     "model/accounts/stored_secrets.py:_ASSIGNMENT": "searches a text, and stops at its end",
     "model/accounts/stored_secrets.py:_DOMAIN_PASSWORD": "searches a text, and stops at its end",
     "model/calls/tasks.py:_BEGINNING": "searches a new log line, whose text is escaped, not CDATA",
+    "model/common/weak_references.py:_IF_CONTAINS": "only skips bodies; a path verifies the rest",
     "model/tables/series.py:Series": "only skips pieces; its caller parses those that remain",
     "resources/federation/secrets.py:_named_in": "searches arguments and events, of any form",
     "resources/images/model.py:SOURCE_END": "a released index; no CDATA can precede SOURCE",

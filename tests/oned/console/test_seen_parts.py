@@ -19,8 +19,8 @@ OF_WHOLE_OBJECTS = {
     )
 }
 """The IDs that are never reused."""
-HARMLESS = {("backupjob", "sched_id"), ("zone", "server_id")}
-"""A job's actions are all backups, with unique IDs. A server is only asked to lead."""
+HARMLESS = {("backupjob", "sched_id"), ("vrouter", "forward_id"), ("zone", "server_id")}
+"""The IDs of jobs' actions and of forwards are never reused. A server is only asked to lead."""
 
 
 def parts_named_by(form):

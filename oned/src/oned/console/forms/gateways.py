@@ -67,6 +67,7 @@ class _WithGateway(Form):
 class NewPrivateNetwork(_WithGateway):
     NAME = "vn-instantiate"
     TITLE = "Add private network"
+    EDITS = False
 
     def fields(self) -> Iterator[Field]:
         """Ask for the name, template and public network, and a subnet if the template has none."""
