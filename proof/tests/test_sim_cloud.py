@@ -66,7 +66,7 @@ def test_series_keep_to_their_targets(seeds: str) -> None:
     assert "0 violations" in python("-m", "proof.sim", "--series", "--seeds", seeds, "--jobs", "1")
 
 
-@pytest.mark.parametrize("seeds", ["1:5", "5:65"], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", ["9:12", "1:65"], ids=["few", "many"])
 def test_restores_lose_nothing(seeds: str) -> None:
     output = python("-m", "proof.sim", "--restores", "--seeds", seeds, "--jobs", "1")
     assert " 0 violations" in output
