@@ -320,14 +320,28 @@ async def test_a_script_is_kept_while_any_hook_uses_it(one, database):
         ("../a", "true", "name has up to"),
         ("a", "", "1 byte to 128 KiB"),
         ("a", "#" * (scripts.SIZE_MAX + 1), "1 byte to 128 KiB"),
-        ("a", "#!/bin/sh\r\n", "line ends of Windows"),
     ],
-    ids=["path", "empty", "large", "windows"],
+    ids=["path", "empty", "large"],
 )
 async def test_an_unusable_script_is_refused(one, database, name, text, error):
     with pytest.raises(pyone.OneActionException, match=error):
         await store(one, name, text)
     assert database.applied == 0
+
+
+@pytest.mark.usefixtures("key")
+@pytest.mark.parametrize(
+    ("saved", "stored"),
+    [
+        ("\ufeff#!/bin/sh\r\ntrue\r\n", "#!/bin/sh\ntrue\n"),
+        ("\ufeff#!/bin/sh\ntrue\n", "#!/bin/sh\ntrue\n"),
+        ("#!/bin/sh\necho 'a\r\n'\n", "#!/bin/sh\necho 'a\r\n'\n"),
+    ],
+    ids=["windows", "mark", "deliberate"],
+)
+async def test_a_script_saved_on_windows_is_stored_like_a_clean_one(one, database, saved, stored):
+    await store(one, "a", saved)
+    assert scripts.ROWS.get(database, "a").size == len(stored)
 
 
 @pytest.mark.usefixtures("key")

@@ -6,7 +6,8 @@ neither stored nor run, because there only the ConfigMap may supply code.
 """
 
 import re
-from base64 import b64decode
+from base64 import b64decode, b64encode
+from codecs import BOM_UTF8
 
 import msgspec
 
@@ -105,22 +106,27 @@ def _set(call: Call, name: str, text: str) -> str:
             " letter or digit",
             attribute="name",
         )
-    text = "".join(text.split())
     try:
-        script = b64decode(text, validate=True)
+        script = _as_on_unix(b64decode("".join(text.split()), validate=True))
     except ValueError:
         raise action_error("The script must be given in base64", attribute="content") from None
     if not 0 < len(script) <= SIZE_MAX:
         raise action_error(f"A script has 1 byte to {SIZE_MAX >> 10} KiB", attribute="content")
-    if script.startswith(b"#!") and b"\r" in script.partition(b"\n")[0]:
-        raise action_error("The script has the line ends of Windows", attribute="content")
     if len({*ROWS.keys(call.reader), name}) > SCRIPTS_MAX:
         raise action_error(f"A zone stores {SCRIPTS_MAX} scripts at most")
-    sealed = sealing.zones_key(call).seal(text)
+    sealed = sealing.zones_key(call).seal(b64encode(script).decode())
     with Draft(call) as draft:
         sealing.pin_key(draft)
         ROWS.put(draft, name, Script(name=name, size=len(script), time=call.now, sealed=sealed))
     return name
+
+
+def _as_on_unix(script: bytes) -> bytes:
+    """Return a script without a byte order mark or Windows line ends, if they spoil its ``#!``."""
+    text = script.removeprefix(BOM_UTF8)
+    if not text.startswith(b"#!"):
+        return script
+    return text.replace(b"\r\n", b"\n") if text.partition(b"\n")[0].endswith(b"\r") else text
 
 
 def _delete(call: Call, name: str) -> str:
