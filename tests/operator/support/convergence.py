@@ -23,6 +23,10 @@ IDLE_PASSES = 2
 """Passes after convergence in which nothing may be written."""
 
 
+_SETTLED: dict[object, bytes] = {}
+"""The worlds in which operations start. Most operations share one."""
+
+
 async def prepare(
     operation: Operation,
     *,
@@ -35,22 +39,24 @@ async def prepare(
     ``ticks`` is the latency of pods, PVCs and membership changes, ``controller_takes`` that of the
     StatefulSet's controller, and ``kind`` the class of the world.
     """
-    world = kind(pod_stays=ticks, commit_takes=ticks, controller_takes=controller_takes)
-    if operation.servers:
-        world.declare(replicas=operation.servers, **DELETED, **HTTPS)
-        await _settle(world)
-    if operation.fenced:
-        world.declare(fencedServers=[operation.fenced])
-        await _settle(world)
-    if operation.has_policies:
-        world.declare(networkPolicy={"enabled": True})
-        await _settle(world)
-    if operation.has_ingress:
-        world.declare(console=EXPOSED)
-        await _settle(world)
-    if operation.is_asleep:
-        world.declare(hibernated=True)
-        await _settle(world)
+    declarations = [
+        declaration
+        for is_wanted, declaration in (
+            (operation.servers, {"replicas": operation.servers, **DELETED, **HTTPS}),
+            (operation.fenced, {"fencedServers": [operation.fenced]}),
+            (operation.has_policies, {"networkPolicy": {"enabled": True}}),
+            (operation.has_ingress, {"console": EXPOSED}),
+            (operation.is_asleep, {"hibernated": True}),
+        )
+        if is_wanted
+    ]
+    if (key := (kind, ticks, controller_takes, repr(declarations))) not in _SETTLED:
+        world = kind(pod_stays=ticks, commit_takes=ticks, controller_takes=controller_takes)
+        for declaration in declarations:
+            world.declare(**declaration)
+            await _settle(world)
+        _SETTLED[key] = pickle.dumps(world)
+    world = pickle.loads(_SETTLED[key])
     world.note_pods()
     operation.start(world)
     world.requests.clear()
