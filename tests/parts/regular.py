@@ -150,7 +150,7 @@ SYSTEM = (
         "processes",
         "tests marked `integration`: real servers and clients, and each VM operation on real "
         "hypervisors",
-        needs=("network tools", "host lab"),
+        needs=("network tools", "host lab", "MariaDB"),
     ),
     on_kind(
         "kind",
