@@ -18,6 +18,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 FIRST = "server-0"
 RETRY = 2
+DEFAULT_IS_RESTRICTED = r"secgroup(.info \[0,|pool.info .*GROUP\[0\]).*/RULE#1/PROTOCOL: .* 'TCP'"
+"""The upgrade does that to the security group ``default`` if no VM has it."""
 SOURCES = [
     *((release, "plain.bck") for release in zones.releases("plain.bck")),
     *((release, "sealed.bck") for release in zones.releases("sealed.bck")),
@@ -33,9 +35,13 @@ def rows(database):
 def changed_by_a_restore(release):
     """Yield the patterns of what a restore changes on purpose."""
     yield r"/SERVER_POOL\b"  # The zone has one server.
-    # A backup under way is given up, with its image. Its job begins it again.
     recorded = zones.recorded(release)
-    if (ids := recorded["ids"]).get("backups"):
+    # The stand-in for the real host reports no VM, so their accounting records end.
+    for name, oid in (ids := recorded["ids"]).items():
+        if name.startswith("real_"):
+            yield rf"vmpool.accounting .*/HISTORY\[{oid}\](#\d+)?/\w?ETIME: '0'"
+    # A backup under way is given up, with its image. Its job begins it again.
+    if ids.get("backups"):
         vms = f"({ids['backup']}|{ids['saved']})"
         yield rf"(vm.info \[|/VM\[|/HISTORY\[){vms}\b"
         yield rf"(datastore.info \[|/DATASTORE\[){ids['backups']}\b.*/IMAGES"
@@ -124,7 +130,7 @@ def test_a_federation_still_replicates(release, tmp_path):
             )
             # The last user is newer than these answers.
             for client, role in ((west, "master"), (east, "slave")):
-                thawed.assert_answers(client, release, recorded[role])
+                thawed.assert_answers(client, release, recorded[role], DEFAULT_IS_RESTRICTED)
             new = (SESSION, "user.allocate", ["new", "a-secret", "core"])
             eventually(lambda: [] if east.ask(*new) else ["not forwarded"])
             assert west.ask("new:a-secret", "user.info", [-1])
