@@ -40,6 +40,11 @@ async def objects(one):
     await one("datastore.allocate", "NAME=vault TYPE=BACKUP_DS DS_MAD=dummy", -1)
     member = await one("vm.allocate", "NAME=member CPU=1 MEMORY=64", True)
     await one("backupjob.allocate", f"NAME=job DATASTORE_ID=100 BACKUP_VMS={member}")
+    await one("vn.update", 0, "GATEWAY=10.0.0.254 NETWORK_MASK=255.255.255.0", 1)
+    private = "NAME=p VN_MAD=vxlan PHYDEV=eth1 AUTOMATIC_VLAN_ID=YES"
+    await one("vntemplate.allocate", private)
+    inside = await one("vn.allocate", f"{private} GATEWAY_TO=0 AR=[TYPE=IP4, IP=10.1.0.1, SIZE=9]")
+    await one("vm.allocate", f"NAME=behind CPU=1 MEMORY=64 NIC=[NETWORK_ID={inside}]", True)
 
 
 @pytest.mark.timeout(900)

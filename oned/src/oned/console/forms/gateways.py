@@ -82,7 +82,8 @@ class NewPrivateNetwork(_WithGateway):
             supplies=("id",),
         )
         yield field
-        oid = field.read(self.typed.get(field.name) or field.preset)
+        if not (oid := field.read(self.typed.get(field.name, "")) or field.read(field.preset)):
+            raise Refused(field.name, "Choose a template")
         template = self.viewer.document("one.vntemplate.info", int(oid))
         if template.find("TEMPLATE/AR") is None:
             hint = "Other users' private networks may have the same."
