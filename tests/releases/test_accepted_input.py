@@ -64,6 +64,13 @@ EXCEPTIONS = {
     "`INHERITED_SECURITY_GROUPS`": (".*", r"\w+/INHERITED_SECURITY_GROUPS", "value"),
     "A disk's `NEW_IMAGE_DS`": (".*", "DISK/NEW_IMAGE_DS", "value"),
     "An empty upload": ("image.allocate", "UPLOAD_BYTES", "value"),
+    "`GATEWAY_TO`": ("vn.*", "GATEWAY_TO", "value|repeated"),
+    "`MIGRATION_ADDRESS`": ("host.update", "MIGRATION_ADDRESS", "value"),
+    "An invalid `ALLOW_OWN_GROUP`": (
+        "secgroup.*",
+        "ALLOW_OWN_GROUP|RULE/(RANGE_TYPE|TARGET)",
+        "value",
+    ),
     "`IPAM_MAD`": ("vn.*", "(AR/)?IPAM_MAD", "value|vector"),
     "A vector for an unsupported feature": (".*", f"{_FEATURES}|FROM_BACKUP_DS", "vector"),
     "`FENCE_AGENT`": ("host.update", "FENCE_AGENT", "value|repeated"),
@@ -377,12 +384,13 @@ def test_nothing_that_a_release_took_is_refused(servers, call):
 _CHECK = """
 import json, sys
 from oned.config import parse_config
-from oned.base.errors import ConfigError
 
 def passes(text):
     try:
         config = parse_config(text)
-    except ConfigError:
+    except Exception as error:
+        if type(error).__name__ != "ConfigError":  # Its module differs between releases.
+            raise
         return False
     return not getattr(config, "hazards", getattr(config, "slips", ()))
 

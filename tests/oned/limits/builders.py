@@ -16,7 +16,7 @@ _REGISTRY = all_methods()
 METHODS = {it.removeprefix("one."): it for it in _REGISTRY.names() if it.startswith("one.")}
 REQUEST = 900_000
 """The characters of a template that is as large as a request, and a change, may be."""
-CAPACITY = "CPU=0.01 MEMORY=1"
+CAPACITY = "CPU=0.01 MEMORY=8"
 
 _EVERYTHING = {"filter": -2, "start": -1, "end": -1, "state": -1, "query": "", "type": 0}
 SHARED = (1, 1, 0, 1, 0, 0, 1, 0, 0)

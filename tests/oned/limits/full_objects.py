@@ -3,6 +3,7 @@
 Where a factor only repeats a step that pauses, a few large objects stand for all.
 """
 
+from base64 import b64encode
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -12,6 +13,7 @@ import pytest
 
 from oned.resources.accounts import users
 from oned.resources.accounts.vdcs.methods import PAIRS_MAX
+from oned.resources.hooks import scripts
 from oned.resources.hooks.methods import HOOKS_MAX
 from oned.resources.markets.model import APP_CHARACTERS_MAX
 from oned.resources.networks import model as networks
@@ -95,7 +97,7 @@ def virtual_machines(zone):
     zone.view("placement", id=vm)
     zone("vm.why", vm)
     zone("vm.ha", vm)
-    zone("vm.resize", vm, "MEMORY=2", False)
+    zone("vm.resize", vm, "MEMORY=9", False)
     group = zone("vmgroup.allocate", "NAME=g ROLE=[NAME=r]")
     action = zone("vm.schedadd", vm, "SCHED_ACTION=[ACTION=reboot, TIME=+99999]")
     for method, *arguments in (
@@ -406,6 +408,11 @@ def hooks(zone):
     hook, *_ = zone.several(lambda it: zone.admin("hook.allocate", f"NAME={it} {text}"), HOOKS_MAX)
     zone("document.update", zone("document.allocate", "NAME=d", 0), filler(), 1)
     zone.admin("hooklog.info", -1, -1, -1, 0)
+    script = b64encode(b"#" * scripts.SIZE_MAX).decode()
+    for number in range(scripts.SCRIPTS_MAX):
+        zone.admin("hook.setscript", f"s{number}", script)
+    zone.admin("hook.scripts")
+    zone.admin("hook.delscript", "s0")
     zone.admin("serveradmin.info")
     with suppress(Refused):
         zone.admin("hook.retry", hook, 0)

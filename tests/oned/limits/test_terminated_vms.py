@@ -48,8 +48,10 @@ def test_only_a_list_that_asks_for_terminated_vms_visits_them(known, monkeypatch
     for name in METHODS.names():
         if "pool." in name and name.rpartition(".")[2] not in _ABOUT_THE_PAST:
             read(known, ONEADMIN, name)
-            with suppress(Failure):
-                read(known, ALICE, name)
+            # A terminated VM keeps its samples. Fewer than lists.FEW of a tenant's are visited.
+            if name != "one.vmpool.monitoring":
+                with suppress(Failure):
+                    read(known, ALICE, name)
     routine = set(queries)
     read(known, ONEADMIN, "one.vmpool.info", state=-2)
     costly = set(growing(queries))

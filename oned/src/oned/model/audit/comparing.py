@@ -217,7 +217,8 @@ def _own(
     if not (before and after):
         change.event = DELETED if before else CREATED
     if read := facts.OF_OBJECTS.get(change.type):
-        return _readable(partial(read, call), before), _readable(partial(read, call), after)
+        read_row = partial(read, call)
+        return _readable(read_row, before), _readable(read_row, after) if after else {}
     kind = declared.kind
     assert kind is not None
     if change.event:

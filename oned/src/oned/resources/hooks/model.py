@@ -42,7 +42,7 @@ class Hook(PoolObject):
     @property
     def program(self) -> str:
         """The first word of COMMAND: a path, or the name of a script."""
-        return "".join(self.template.get("COMMAND").split(maxsplit=1)[:1])
+        return program_of(self.template.get("COMMAND"))
 
     @property
     def is_remote(self) -> bool:
@@ -50,3 +50,8 @@ class Hook(PoolObject):
         leader.
         """
         return checks.is_yes(self.template, "REMOTE")
+
+
+def program_of(command: str) -> str:
+    """Return the first word of a hook's COMMAND."""
+    return "".join(command.split(maxsplit=1)[:1])

@@ -20,16 +20,18 @@ from oned.model.calls.json_rows import JsonRows
 from oned.model.calls.registry import Registry, string
 from oned.model.common import sealing, verbs
 from oned.model.pools import xml
+from oned.model.pools.paths import BodyPath
 from oned.model.tables import rows
 from oned.model.tables.levels import Level
 from oned.resources.hooks import invocation
-from oned.resources.hooks.model import Hook
+from oned.resources.hooks.model import Hook, program_of
 
 SCRIPTS_MAX = 64
 SIZE_MAX = 128 * 2**10
 
 _NAME = re.compile(r"\w[\w.+@-]{0,99}", re.ASCII)
-_HOOKS = rows.search(Hook.KIND.table, "SELECT body FROM hook_pool ORDER BY oid")
+_HOOKS = rows.search(Hook.KIND.table, "SELECT oid, body FROM hook_pool ORDER BY oid")
+_COMMAND = BodyPath(Hook.KIND, "TEMPLATE/COMMAND")
 
 
 class Script(msgspec.Struct, frozen=True, kw_only=True):
@@ -150,8 +152,11 @@ def _users(call: Call, name: str) -> list[int]:
     """Return the IDs of the hooks that run the stored script ``name``. On Kubernetes, none does."""
     if invocation.is_in_pod(call.config):
         return []
-    hooks = (Hook.parse(str(body)) for (body,) in call.reader.rows(*_HOOKS()))
-    return [hook.oid for hook in hooks if name_of(hook.program) == name]
+    return [
+        int(oid or 0)
+        for oid, body in call.reader.rows(*_HOOKS())
+        if any(name_of(program_of(it)) == name for it in _COMMAND.texts(str(body)))
+    ]
 
 
 def _list(call: Call) -> str:

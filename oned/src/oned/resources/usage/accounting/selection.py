@@ -228,9 +228,12 @@ class Selection:
         granted = [call.rules.visible(call.caller, kind.type) for kind in _KINDS.values()]
         if call.caller.is_admin or granted[Billed.VM].everything or table != SPANS.name:
             return ["1"]
-        usable = access.visible(call.caller, Vm.KIND, call.rules, call.reader)
-        owners = f"SELECT DISTINCT uid FROM vm_pool INDEXED BY vm_pool_access WHERE {usable.sql}"
-        uids = {call.caller.uid, *self._keys(owners, *usable.parameters)}
+        uids = {call.caller.uid}
+        _own, *shared = access.grounds(call.caller, Vm.KIND, call.rules, call.reader)
+        for ground in shared:
+            # With both values named, an index can use its columns after that one.
+            owners = f"SELECT DISTINCT uid FROM vm_pool WHERE {ground.sql}"
+            uids.update(self._keys(f"{owners} AND ({Vm.KIND.live}) IN (0, 1)", *ground.parameters))
         gids = {gid for each in granted for gid in each.gids}
         return [
             f"{column} IN ({', '.join(map(str, sorted(oids)))})"
