@@ -36,7 +36,8 @@ def visit(chromium):
     yield start
     for each in visits:
         each.page.context.close()
-    assert [fault for each in visits for fault in each.faults] == []
+    faults = [fault for each in visits for fault in each.faults]
+    assert not faults, "\n".join(faults)
 
 
 @pytest.fixture(scope="session")

@@ -5,6 +5,8 @@ The pages come from the console's routes, and the dialogs from its forms, so non
 With ONEZONE_SCREENSHOTS=DIRECTORY, these tests leave a picture of each.
 """
 
+import re
+
 import pytest
 from playwright.sync_api import expect
 
@@ -16,6 +18,9 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
 _OBJECTS_OF_FORMS = {"vn": "networks", "zone": "hosts"}
 """Where a form's name does not begin with the singular of its objects' path."""
+
+_OWNED_BACKUP = re.compile(r"dialog-(user|group)-delete: a bare ID, '\d+ \d\d-[A-Z]")
+"""These refusals list a backup by its stored name, which is its VM's ID and a time."""
 
 _OPEN_FORM = "(target) => import('./forms.js').then((it) => void it.openForm(target))"
 _WATCH_FOCUS = """() => {
@@ -109,7 +114,8 @@ def test_every_dialog(demo, visit, objects):
         expect(dialog).to_have_count(0)
         unseen.remove(form)
 
-    for path in (*admin.list_paths(objects), f"images/{objects['backup']}"):
+    others = f"images/{objects['backup']}", f"networks/{_network_with_a_forward(demo)}"
+    for path in (*admin.list_paths(objects), *others):
         admin.open_page(path)
         for form in sorted(unseen):
             if (button := page.locator(f"main button[data-key^='{form} ']:visible").first).count():
@@ -122,6 +128,19 @@ def test_every_dialog(demo, visit, objects):
         target = {"form": form, "id": objects[_OBJECTS_OF_FORMS.get(noun, f"{noun}s")]}
         page.evaluate(_OPEN_FORM, target)
         check_dialog(form, ".problem")  # It may be about the item that this target lacks.
+    admin.faults[:] = [it for it in admin.faults if not _OWNED_BACKUP.match(it)]
+
+
+def _network_with_a_forward(demo):
+    """Create a private network whose gateway forwards a port, and return its ID."""
+    outside = "GATEWAY=203.0.113.1 DNS=203.0.113.53 AR=[TYPE=IP4, IP=203.0.113.10, SIZE=9]"
+    public = demo.call("vn.allocate", f"NAME=internet VN_MAD=dummy BRIDGE=wan {outside}", -1)
+    private = "NAME=private VN_MAD=vxlan PHYDEV=eth1 AUTOMATIC_VLAN_ID=YES"
+    template = demo.call("vntemplate.allocate", private)
+    network = demo.call("vntemplate.instantiate", template, "backend", f"GATEWAY_TO={public}")
+    vm = demo.call("vm.allocate", f"NAME=behind CPU=1 MEMORY=64 NIC=[NETWORK_ID={network}]", True)
+    demo.call("vrouter.addforward", 0, f"VM_ID={vm} PUBLIC_PORT=22")
+    return network
 
 
 def _with_note(form):

@@ -45,7 +45,7 @@ def test_forms_show_keys_traffic_and_owners(demo, visit):
 
     emil.go(f"vms/new?template={template}", "dana@laptop Not in the account of emil")
     expect(emil.page.locator(".option[aria-pressed=true]")).to_contain_text(f"emil · #{template}")
-    emil.sees("All traffic from anywhere", ".result")
+    emil.sees("All traffic from the VMs of its own group", ".result")
     check("create")
     add_group(None)
     emil.sees("TCP 22 from anywhere", ".result")

@@ -58,14 +58,14 @@ _OWNERS = (
         "uid",
         (
             "User {oid} still owns {used}. Delete those, or use Transfer ownership on the"
-            " user's page in the console, or run: oneuser handover {oid} USER"
+            " user's page in the console, or run 'oneuser handover'."
         ),
     ),
     (
         ObjectType.GROUP,
         "gid",
         (
-            "Group {oid} still owns {used}. Delete those, or give them to another group with chgrp,"
+            "The group still owns {used}. Delete those, or give them to another group with chgrp,"
             " or with Change owner in the console."
         ),
     ),

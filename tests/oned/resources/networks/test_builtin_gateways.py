@@ -305,7 +305,7 @@ def test_gateway_to_is_followed_in_updates_and_waits_for_a_range(zone):
             "at least 1280 for IPv6",
         ),
         ("GATEWAY_TO=0 DNS=127.0.0.53", "not a routed address"),
-        ("GATEWAY_TO=0 GATEWAY=10.9.9.9", "onevnet addar"),
+        ("GATEWAY_TO=0 GATEWAY=10.9.9.9", "Add a range with that one address"),
         ("GATEWAY_TO=0 NETWORK_MASK=255.255.255.128", "serves one subnet"),
     ],
 )

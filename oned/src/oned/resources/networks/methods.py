@@ -123,7 +123,7 @@ weak_references.declare(
     "vn",
     ById(ObjectType.SECGROUP, "TEMPLATE/SECURITY_GROUPS"),
     ById(ObjectType.SECGROUP, "AR_POOL/AR/SECURITY_GROUPS"),
-    refusal="It is used by {used}. Remove it from their SECURITY_GROUPS first.",
+    refusal="It is used by {used}. Remove it from their security groups first.",
 )
 
 

@@ -19,8 +19,8 @@ export function powerMenu(vm, effects) {
     .filter(([action]) => vm.actions.includes(action) && !(action === "undeploy-hard" && vm.actions.includes("undeploy")))
     .map(([action, label]) => {
       const onclick = () => openForm({ form: `vm-${action}`, id: vm.id }, { subject: vm.name });
-      const attributes = { type: "button", "data-key": action, "aria-label": label, "aria-describedby": `effect-${action}`, onclick };
-      return h(`button.explained.${action in RISKY ? "risky" : ""}`, attributes, label, h("small", { id: `effect-${action}` }, effects[action]));
+      const attributes = { type: "button", "data-key": action, "aria-describedby": `effect-${action}`, onclick };
+      return h(`button.explained.${action in RISKY ? "risky" : ""}`, attributes, label, h("small", { id: `effect-${action}`, "aria-hidden": "true" }, effects[action]));
     });
   return menu("Power", entries);
 }

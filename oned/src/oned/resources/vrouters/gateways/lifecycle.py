@@ -151,8 +151,8 @@ def _connect(
     address = inside.get("IP") or (network.attribute(parts[0].id, "GATEWAY") if outside else "")
     if address and not ranges.matching(parts, {"IP": address}):
         raise action_error(
-            f"The gateway's address {address} is in no address range. Add it with: onevnet addar"
-            f" {network.oid} --ip {address} --size 1",
+            f"The gateway's address {address} is in no address range of its network. Add a range"
+            " with that one address",
             attribute="GATEWAY",
         )
     nic = _add_inside(draft, router, network, address)
