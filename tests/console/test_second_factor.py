@@ -7,7 +7,7 @@ from lxml.etree import fromstring
 from playwright.sync_api import expect
 
 from lab.cloudlab.cloud import settle
-from oned.cli.client import Client
+from oned.cli.client import Client, ClientError
 from tests.console.visit import Visit
 from tests.oned.console.authenticator_app import IN_SUNSTONE, SECRET, code
 
@@ -106,7 +106,14 @@ def test_a_code_works_once_in_a_federation_and_without_its_master(demo, tab):
             "user.update", demo.call("user.allocate", name, "a-secret", "core"), IN_SUNSTONE, 1
         )
     follower = Client(slave.findtext("TEMPLATE/ENDPOINT"), "eve:a-secret")
-    settle(lambda: SECRET not in follower.call("one.user.info", -1))
+
+    def slave_lacks_her_factor():
+        try:
+            return follower.call("one.user.info", -1)
+        except ClientError as error:
+            return "needs a second factor" not in str(error)
+
+    settle(slave_lacks_her_factor)
     dee, again = tab(demo.url, "dee"), tab(url, "dee")
     enter(dee, used := code(ahead=30))
     enter(again, used, "This code has been used")
