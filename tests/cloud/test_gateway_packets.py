@@ -58,9 +58,8 @@ class Tenants:
         for rank, leader in enumerate(self.leaders[:hosts]):
             wanted = [placed(it, pair[rank], pair[1 - rank], rank) for it in (first, gateway(2))]
             states = leader.keep(wanted)
-            assert [it["generation"] for it in states.values()] == [
-                it["generation"] for it in wanted
-            ], states
+            in_force = {int(oid): it["generation"] for oid, it in states.items()}
+            assert in_force == {it["id"]: it["generation"] for it in wanted}, states
 
 
 @pytest.fixture(scope="module")

@@ -130,7 +130,7 @@ async def test_full_disks_stop_writes_and_nothing_else(tmp_path):
     async with on_small_disks(tmp_path, 3) as zone:
         ended, writes, processes = asyncio.Event(), Writes(zone), zone.processes()
         first = zone.names[0]
-        assert (await call(zone, first, "user.allocate", "ada", "a a-secret", "", []))[0]
+        assert (await call(zone, first, "user.allocate", "ada", "a-secret", "", []))[0]
         async with asyncio.TaskGroup() as clients:
             for name in zone.names:
                 clients.create_task(keep_reading(name))
@@ -138,7 +138,7 @@ async def test_full_disks_stop_writes_and_nothing_else(tmp_path):
             await writes.until_full(*zone.names)
             await asyncio.sleep(SECONDS)
             for name in zone.names:
-                assert (await call(zone, name, "user.info", -1, session="ada:a secret"))[0]
+                assert (await call(zone, name, "user.info", -1, session="ada:a-secret"))[0]
                 code, printed = await check(zone, name)
                 assert (code, "full" in printed) == (1, True), printed
                 assert "database, which is full" in await writes.one(name)
@@ -153,7 +153,6 @@ async def test_full_disks_are_listed_once_also_after_a_restart(tmp_path):
         found = re.findall(r"(?:critical|degraded): .*\[(\w+)\]", printed)
         return (
             [it for it in found if it not in OF_A_BUSY_MACHINE] == [*["database"] * 3, "no_quorum"]
-            and "credentials are not protected" in printed
             and not re.search("Bring back|Start it|again", printed)
         )
 

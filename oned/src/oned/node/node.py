@@ -363,7 +363,7 @@ class Node:
         # The Raft core has stopped, so only the peers' reports tell who leads now.
         leader = problem_list.leader_of(self.overview())
         leader_id = NO_SERVER if leader is None else ServerId(leader.id)
-        return status._replace(role=Role.FOLLOWER, leader_id=leader_id)
+        return status._replace(role=Role.FOLLOWER, leader_id=leader_id, knows_term=False)
 
     def is_stalled(self) -> bool:
         """Return True if this server leads, but has completed no change for too long."""

@@ -156,6 +156,7 @@ class RaftStatus(NamedTuple):
             holds an initialised database.
         disk_delay: the seconds that slow disks add to an election or a write; 0 if they are quick.
         is_stalled: it leads, but has completed no change for so long that it takes no more.
+        knows_term: false while its Raft core has stopped, so that ``term`` may be an old one.
     """
 
     server_id: ServerId
@@ -171,3 +172,4 @@ class RaftStatus(NamedTuple):
     configuration: Configuration
     disk_delay: float = 0.0
     is_stalled: bool = False
+    knows_term: bool = True

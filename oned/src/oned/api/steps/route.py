@@ -147,7 +147,7 @@ class Routing(Holder[Request]):
                 is_repeatable=is_repeatable and method.name != "one.zone.transferleader",
                 client=services.clients.vouch(envelope.work.address),
                 key=request.key,
-                term=reign[0] if method.writes and is_repeatable else 0,
+                term=reign[0] if method.writes and is_repeatable and status.knows_term else 0,
             )
         if isinstance(response, FailedReply):
             await self._check_failure(request, response, reign, is_repeatable=is_repeatable)
