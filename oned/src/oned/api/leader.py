@@ -5,6 +5,7 @@ A *procedure* is a typed call between the zone's servers (see ``oned.api.peer_ca
 """
 
 import asyncio
+from collections.abc import Callable
 from contextlib import AsyncExitStack
 from typing import NoReturn
 
@@ -53,10 +54,17 @@ class Leader:
         status = self._database.status()
         return status.term, status.leader_id
 
-    async def wait(self, deadline: float, *, patience: float = AGAIN_SECONDS) -> bool:
+    async def wait(
+        self,
+        deadline: float,
+        *,
+        patience: float = AGAIN_SECONDS,
+        needs_none: Callable[[], bool] | None = None,
+    ) -> bool:
         """Wait for a new leader, or ``patience`` seconds for the present one. False on a timeout.
 
-        Slow disks prolong the wait, as they prolong an election.
+        Slow disks prolong the wait, as they prolong an election. It also returns True when there is
+        no leader, and ``needs_none`` says that the call can do without one.
         """
         database = self._database
         failed = self.reign()
@@ -67,6 +75,8 @@ class Leader:
                 self._outage = (-1, -1)
                 if self.reign() != failed or self._now() >= again:
                     return True
+            elif needs_none and needs_none():
+                return True
         return False
 
     def hold_until(self, *, is_lost: bool) -> float:

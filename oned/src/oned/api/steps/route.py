@@ -43,6 +43,9 @@ SUCCESSOR_TIMEOUT_SECONDS = 3.0
 AFTER_TROUBLE_SECONDS = 10.0
 """How long the leader's reads may still run here after the disks have recovered: an election."""
 
+_CHECK_SECONDS = 0.1
+"""How often held reads look for trouble with the disks."""
+
 _STEP_DOWN_SECONDS = 0.5
 """How long a leader that has answered "outcome unknown" may take to be replaced."""
 
@@ -56,7 +59,7 @@ class Routing(Holder[Request]):
         self._services = services
         self._database = services.database
         self._now = services.sources.now
-        self._troubled_until = -math.inf
+        self._troubled_until = self._next_check = -math.inf
         self._leader = leader
         self._forwarder = forwarder
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
@@ -84,8 +87,7 @@ class Routing(Holder[Request]):
             zone = self._database.overview()
             if cause := _disk_trouble(zone):
                 self._troubled_until = self._now() + AFTER_TROUBLE_SECONDS
-            is_plain_read = not (request.method.writes or request.envelope.linearizable)
-            if is_plain_read and self._now() < self._troubled_until:
+            if _is_plain_read(request) and self._now() < self._troubled_until:
                 return None
             if cause and not problem_list.leader_of(zone):
                 raise Leaderless(transient(f"{failures.NO_LEADER}: {cause}")) from None
@@ -227,7 +229,19 @@ class Routing(Holder[Request]):
         """Wait for a leader. Return False if none has appeared in time, or the client has left."""
         patience = 0.0 if call.sent_in not in (0, self._database.term) else AGAIN_SECONDS
         call.sent_in = 0
-        return await self._leader.wait(call.deadline, patience=patience) and not _has_left(call)
+        # Within the trouble, a read that needed only a leader has run here instead of waiting.
+        may_run_here = _is_plain_read(call) and self._now() >= self._troubled_until
+        needs_none = self._has_disk_trouble if may_run_here else None
+        may_go_on = await self._leader.wait(call.deadline, patience=patience, needs_none=needs_none)
+        return may_go_on and not _has_left(call)
+
+    def _has_disk_trouble(self) -> bool:
+        """Return True if a server's disk is in trouble. All waiting reads share one check."""
+        if (now := self._now()) >= self._next_check:
+            self._next_check = now + _CHECK_SECONDS
+            if _disk_trouble(self._database.overview()):
+                self._troubled_until = now + AFTER_TROUBLE_SECONDS
+        return now < self._troubled_until
 
     @override
     def _is_repeatable(self, call: Request) -> bool:
@@ -243,6 +257,11 @@ def _as_failure(reason: Exception) -> Failure:
     if isinstance(reason, ProposalError):
         return failures.from_proposal(reason)
     return reason if isinstance(reason, Failure) else transient(failures.NO_LEADER)
+
+
+def _is_plain_read(request: Request) -> bool:
+    """Return True if the call only reads, and its client accepts a stale answer."""
+    return not (request.method.writes or request.envelope.linearizable)
 
 
 def _has_left(request: Request) -> bool:
