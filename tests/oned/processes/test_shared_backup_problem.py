@@ -70,6 +70,8 @@ def test_the_nightly_job_fails_and_recovers(zone, tmp_path):
     home = zone.directory / follower
     (home / "etc").mkdir(exist_ok=True)
     (home / "etc" / "oned.conf").symlink_to(home / "oned.conf")
+    (home / "var" / ".one").mkdir(exist_ok=True)
+    (home / "var" / ".one" / "one_key").symlink_to(zone.directory / "one_key")
 
     def nightly(target, days):
         return run(

@@ -58,6 +58,8 @@ def test_expired_certificate_is_named_and_the_advice_works(zone, monkeypatch, tm
     assert "oned pki server s1 --out DIRECTORY" in output
     assert first.run("oned", "pki", "server", "s1", "--out", tmp_path)[0] == 0
     shutil.copytree(tmp_path, follower.etc / "peers", dirs_exist_ok=True)
+    code, output = follower.run("oned", "pki", "renew")  # It may issue the API's certificate.
+    assert (code, "s1.crt" in output) == (0, False), output
     assert follower.run("oned", "pki", "renew") == (0, "No certificate is due\n")
 
 
