@@ -72,7 +72,6 @@ def test_rules_survive_a_failover_and_a_reboot(cloud: Cloud, zone: Servers) -> N
 
     host.kill()
     host.heal()
-    guest.error = "br_netfilter"  # A VM keeps its last ERROR.
     guest.act("resume", State.RUNNING)
     assert "tcp dport 82" in loaded()
     cloud.clear()

@@ -56,7 +56,7 @@ class Host(Station):
             self.progress += lines
 
         attempt = SimpleNamespace(
-            system=self.system, entry={"history": ""}, lock=None, check=say, say=say
+            system=self.system, history="", lock=None, check=say, say=say
         )
         self.call(lambda: asyncio.run(step(attempt, [nic(items)])))
 
