@@ -55,9 +55,7 @@ class Host(Station):
         async def say(*lines):
             self.progress += lines
 
-        attempt = SimpleNamespace(
-            system=self.system, history="", lock=None, check=say, say=say
-        )
+        attempt = SimpleNamespace(system=self.system, history="", lock=None, check=say, say=say)
         self.call(lambda: asyncio.run(step(attempt, [nic(items)])))
 
     def refuses(self, text, **items):

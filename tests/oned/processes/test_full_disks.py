@@ -151,10 +151,10 @@ async def test_full_disks_are_listed_once_also_after_a_restart(tmp_path):
     async def lists_only_the_causes():
         _, printed = await check(zone, zone.names[0])
         found = re.findall(r"(?:critical|degraded): .*\[(\w+)\]", printed)
-        return (
-            [it for it in found if it not in OF_A_BUSY_MACHINE] == [*["database"] * 3, "no_quorum"]
-            and not re.search("Bring back|Start it|again", printed)
-        )
+        return [it for it in found if it not in OF_A_BUSY_MACHINE] == [
+            *["database"] * 3,
+            "no_quorum",
+        ] and not re.search("Bring back|Start it|again", printed)
 
     async with on_small_disks(tmp_path, 3) as zone:
         writes = Writes(zone)
