@@ -50,7 +50,13 @@ MUTANTS = (
     Mutant(
         "stale-attempt-passed-on",
         "A forwarded write runs only in the term for which it was sent.",
-        (Edit(ROUTE, "term=reign[0] if method.writes and is_repeatable else 0", "term=0"),),
+        (
+            Edit(
+                ROUTE,
+                "term=reign[0] if method.writes and is_repeatable and status.knows_term else 0",
+                "term=0",
+            ),
+        ),
         scenario="stale-attempt",
     ),
     Mutant(
