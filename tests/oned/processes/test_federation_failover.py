@@ -79,7 +79,8 @@ def test_commands_know_the_id_of_a_slave(zones, tmp_path):
     follower = next(it["endpoint"] for it in slave.listed() if it != leader)
     assert master.run("onezone", "show", "zone-2").count(" follower ") == 2
     slave.run("onedb", "fsck", "--repair", "--endpoint", follower, "--backup", tmp_path / "a.bck")
-    slave.run("onedb", "verify", tmp_path / "a.bck", "--start", "--scratch", tmp_path)
+    key = "--recovery-key", slave.directory / "recovery.key"
+    slave.run("onedb", "verify", tmp_path / "a.bck", *key, "--start", "--scratch", tmp_path)
     slave.run("oned", "drain", "--config", own / "oned.conf", "--timeout", 20, **server)
     assert slave.leader()["name"] != leader["name"]
 
