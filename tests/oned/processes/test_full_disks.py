@@ -151,13 +151,19 @@ async def test_full_disks_are_listed_once_also_after_a_restart(tmp_path):
     async def lists_only_the_causes():
         _, printed = await check(zone, zone.names[0])
         found = re.findall(r"(?:critical|degraded): .*\[(\w+)\]", printed)
-        return [it for it in found if it not in OF_A_BUSY_MACHINE] == [
-            *["database"] * 3,
-            "no_quorum",
-        ] and not re.search("Bring back|Start it|again", printed)
+        return (
+            [it for it in found if it not in OF_A_BUSY_MACHINE] == [*["database"] * 3, "no_quorum"]
+            and "[vm_unplaced]" in printed  # Problems that the tables show stay listed.
+            and not re.search("Bring back|Start it|again", printed)
+        )
+
+    async def lists_the_vm():
+        return "[vm_unplaced]" in (await check(zone, zone.names[0]))[1]
 
     async with on_small_disks(tmp_path, 3) as zone:
         writes = Writes(zone)
+        assert (await call(zone, zone.names[0], "vm.allocate", "CPU=1 MEMORY=64", False))[0]
+        await within(60, lists_the_vm)
         await writes.until_full(*zone.names)
         await within(30, lists_only_the_causes)
         for name in zone.names:

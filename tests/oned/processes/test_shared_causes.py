@@ -27,7 +27,7 @@ def zone(tmp_path_factory):
 
 def test_exhausted_descriptors_are_not_taken_for_missing_files_or_a_broken_network(zone):
     pid, seen = zone.machines[1].running[0].pid, set()
-    limits, logged = resource.prlimit(pid, resource.RLIMIT_NOFILE), len(zone.log(1))
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
     resource.prlimit(pid, resource.RLIMIT_NOFILE, (10, limits[1]))
     zone.wait(lambda: "descriptors" in zone.problems(0), "reported")
     for _ in range(8):  # The other probes need some seconds to fail.
@@ -37,7 +37,8 @@ def test_exhausted_descriptors_are_not_taken_for_missing_files_or_a_broken_netwo
     resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
     zone.wait(lambda: "descriptors" not in zone.problems(0), "over")
     assert not seen & {"key", "address", "api_port", "peers", "peer_names"}
-    assert "one_key" not in zone.log(1)[logged:]
+    about_the_key = [it for it in zone.log(1).splitlines() if "one_key" in it]
+    assert [it for it in about_the_key if "one_key must be kept" not in it] == []
 
 
 def test_expired_certificate_is_named_and_the_advice_works(zone, monkeypatch, tmp_path):

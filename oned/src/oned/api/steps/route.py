@@ -85,8 +85,7 @@ class Routing(Holder[Request]):
             if failure.kind is not FailureKind.TRANSIENT:
                 raise
             zone = self._database.overview()
-            if cause := _disk_trouble(zone):
-                self._troubled_until = self._now() + AFTER_TROUBLE_SECONDS
+            cause = self._note_disk_trouble(zone)
             if _is_plain_read(request) and self._now() < self._troubled_until:
                 return None
             if cause and not problem_list.leader_of(zone):
@@ -229,7 +228,7 @@ class Routing(Holder[Request]):
         """Wait for a leader. Return False if none has appeared in time, or the client has left."""
         patience = 0.0 if call.sent_in not in (0, self._database.term) else AGAIN_SECONDS
         call.sent_in = 0
-        # Within the trouble, a read that needed only a leader has run here instead of waiting.
+        # A read that waits although the trouble is known could not run here, so it is not woken.
         may_run_here = _is_plain_read(call) and self._now() >= self._troubled_until
         needs_none = self._has_disk_trouble if may_run_here else None
         may_go_on = await self._leader.wait(call.deadline, patience=patience, needs_none=needs_none)
@@ -239,9 +238,14 @@ class Routing(Holder[Request]):
         """Return True if a server's disk is in trouble. All waiting reads share one check."""
         if (now := self._now()) >= self._next_check:
             self._next_check = now + _CHECK_SECONDS
-            if _disk_trouble(self._database.overview()):
-                self._troubled_until = now + AFTER_TROUBLE_SECONDS
+            self._note_disk_trouble(self._database.overview())
         return now < self._troubled_until
+
+    def _note_disk_trouble(self, zone: Overview) -> str:
+        """Return ``_disk_trouble``. If there is any, let the leader's reads run here for a time."""
+        if cause := _disk_trouble(zone):
+            self._troubled_until = self._now() + AFTER_TROUBLE_SECONDS
+        return cause
 
     @override
     def _is_repeatable(self, call: Request) -> bool:
