@@ -44,4 +44,4 @@ level. Each other term is defined in the package that uses it. Several packages 
 - A VM's *outlook* predicts what would happen to it if its host failed.
 """
 
-__version__ = "0.8.0.dev0"
+__version__ = "0.8.0"

@@ -160,7 +160,7 @@ class Settings(BaseSettings):
         env_prefix="ONEZONE_", extra="forbid", frozen=True, use_attribute_docstrings=True
     )
 
-    oned_image: str = "localhost/onezone/oned:0.8.0-dev"
+    oned_image: str = "localhost/onezone/oned:0.8.0"
     """Image for zones that do not specify one."""
 
     namespaces: Annotated[tuple[str, ...], NoDecode] = ()
