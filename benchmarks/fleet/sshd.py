@@ -82,10 +82,6 @@ class Host:
         _events.append((kind, self._address, time.monotonic()))
 
 
-_Host = Host
-"""Its name in 0.6, which scripts of that time use."""
-
-
 class _Login(asyncssh.SSHServer):
     def __init__(self, host: Host) -> None:
         self._host = host
