@@ -23,6 +23,7 @@ pytestmark = pytest.mark.timeout(300)
 )
 SPEC = {
     "replicas": 3,
+    "backup": {"suspend": True},  # No Job runs here.
     "imagePullSecrets": [{"name": "second"}, {"name": "first"}],
     "updateStrategy": {"maintenanceWindows": [{"schedule": "* * * * *"}]},
 }

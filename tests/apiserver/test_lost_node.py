@@ -130,7 +130,10 @@ def test_an_operator_without_the_right_says_so_in_kubectl_get(lab: Lab, tmp_path
     try:
         lab.declare(namespace, "zone", replicas=1)
         lab.wait_until_steady(namespace, "zone")
-        assert shows("1 of 1 servers, all healthy")
+        assert shows("take-key")
+        sealing = f"/api/v1/namespaces/{namespace}/secrets/onezone-zone-sealing"
+        patch(lab, sealing, {"data": {"recovery_key": None}})
+        wait_until(lambda: shows("1 of 1 servers, all healthy"), "shown: nothing to do")
         lab.declare(namespace, "zone", replicas=1, replaceUnreachableAfterSeconds=300)
         wait_until(lambda: shows("rbac.keepVolumes"), "shown: the advice")
         assert not shows("all healthy")

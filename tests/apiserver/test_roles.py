@@ -84,7 +84,10 @@ def backup(namespace: str, name: str) -> str:
 
 
 def make_old_backups(lab: Lab, namespace: str) -> None:
-    """Two that are over, while there is no zone: until that is said of them they would be taken."""
+    """Two that are over, while there is no zone: until that is said of them they would be taken.
+
+    They are given up, or the new zone would wait for their restore.
+    """
     for day in (1, 2):
         moment = f"2025-01-0{day}T02:00:00Z"
         manifest = {
@@ -93,7 +96,10 @@ def make_old_backups(lab: Lab, namespace: str) -> None:
             "metadata": {
                 "name": f"old-{day}",
                 "namespace": namespace,
-                "annotations": {"onezone.dev/scheduled-for": moment},
+                "annotations": {
+                    "onezone.dev/scheduled-for": moment,
+                    "onezone.dev/given-up": "keep",
+                },
             },
             "spec": {"zoneRef": {"name": "zone"}, "storage": BACKUPS},
         }

@@ -45,7 +45,8 @@ def operator(lab: Lab) -> Iterator[Operator]:
 
 
 def declare(lab: Lab, policy: dict[str, Any]) -> None:
-    lab.declare(NAMESPACE, "zone", replicas=1, networkPolicy=policy, backup={"storage": {"s3": S3}})
+    backup = {"storage": {"s3": S3}, "suspend": True}  # No Job runs here.
+    lab.declare(NAMESPACE, "zone", replicas=1, networkPolicy=policy, backup=backup)
 
 
 def names(lab: Lab) -> list[str]:
