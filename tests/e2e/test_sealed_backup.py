@@ -95,7 +95,7 @@ def test_a_zone_returns_in_an_empty_namespace_from_the_file_and_the_key(
 
     store.make_secrets(namespace)
     give_key(namespace, create_recovery_key())
-    manifest = onezones.example("restore-sealed")
+    manifest = onezones.shown_example("restore-sealed")
     manifest["metadata"]["name"] = "first"
     manifest["spec"]["bootstrap"]["restore"] |= {"location": location, "storage": storage}
     manifest["spec"]["replicas"] = 3
