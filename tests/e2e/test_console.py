@@ -1,14 +1,23 @@
 """The console is served from the image, and `kubectl onezone console` outlives a server."""
 
 import json
+import ssl
 import subprocess
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from tests.e2e import kube, onezones, plugin, timeouts
+from tests.e2e import https, kube, onezones, plugin, timeouts
 
 pytestmark = timeouts.limit(600)
+
+ASK = """
+import ssl, urllib.request
+context = ssl.create_default_context(cafile="/etc/one/tls/ca.crt")
+context.check_hostname = False  # The certificate does not name the console's Service.
+answers = (urllib.request.urlopen({url!r}, timeout=9, context=context) for _ in range({times}))
+print({{answer.status for answer in answers}})
+"""
 
 
 @contextmanager
@@ -31,9 +40,12 @@ def opened(zone: onezones.Zone) -> Iterator[str]:
 class Browser:
     """Keeps cookies, and sends the headers that the page sends."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, authority: bytes) -> None:
         self.url = url
-        self.opener = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
+        context = ssl.create_default_context(cadata=authority.decode())
+        self.opener = urllib.request.build_opener(
+            urllib.request.HTTPCookieProcessor(), urllib.request.HTTPSHandler(context=context)
+        )
 
     def ask(self, path: str, body: object = None) -> str:
         headers = {
@@ -53,7 +65,7 @@ class Browser:
 def test_a_login_outlives_its_server(zone: onezones.Zone) -> None:
     user, _, password = zone.session().partition(":")
     with opened(zone) as url:
-        browser = Browser(url)
+        browser = Browser(url, https.secret(zone, f"{zone.name}-tls")["ca.crt"])
         assert "<html" in browser.ask("")
         assert "class RFB" in browser.ask("novnc/core/rfb.js")
         assert "inflate" in browser.ask("novnc/vendor/pako/lib/zlib/inflate.js")
@@ -73,9 +85,7 @@ def test_the_service_avoids_a_fenced_server_and_needs_no_quorum(zone: onezones.Z
 
     def answers(times: int) -> bool:
         url = zone.get()["status"]["console"]["url"]
-        ask = f"urllib.request.urlopen({url!r}, timeout=9).status"
-        script = f"import urllib.request; print({{{ask} for _ in range({times})}})"
-        return zone.python(last, script).strip() == "{200}"
+        return zone.python(last, ASK.format(url=url, times=times)).strip() == "{200}"
 
     last, second, third = zone.pods()
     zone.patch(fencedServers=[third])

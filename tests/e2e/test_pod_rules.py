@@ -142,7 +142,8 @@ def test_a_zone_under_the_rules_of_openshift(namespace: str) -> None:
         zone.wait_until_ready(3, timeouts.ZONE_READY * 2)
         writer.wait_for_writes(10, timeouts.FAILOVER)
     writer.assert_nothing_lost()
-    for name in (*orphans, "secret/zone-auth"):
+    assert zone.get()["metadata"]["finalizers"] == ["onezone.dev/delete-data"]
+    for name in orphans:
         found = json.loads(kube.kubectl(*where, "get", name, "-o", "json"))
         assert found["metadata"]["ownerReferences"][0]["name"] == "zone", name
     for server in zone.pods():

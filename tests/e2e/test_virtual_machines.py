@@ -4,6 +4,7 @@ and tunnels pass through the pods.
 
 import os
 import random
+import shutil
 import socket
 import subprocess
 from collections import Counter
@@ -18,7 +19,7 @@ from lab.cloudlab import gates
 from lab.cloudlab.cloud import NAME, Cloud, settle, vm_template
 from lab.hostlab import guests
 from lab.processes import free_ports
-from tests.e2e import kube, onezones, timeouts
+from tests.e2e import kube, onezones, timeouts, trust
 from tests.e2e.hypervisors import BIN, with_hosts
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
@@ -71,7 +72,13 @@ def test_each_vm_runs_exactly_once(zone: onezones.Zone, cloud: Cloud, tmp_path: 
 
 def client_environment(cloud: Cloud, folder: Path) -> dict[str, str]:
     (folder / "one_auth").write_text(cloud.client.session)
-    return os.environ | {"ONE_XMLRPC": cloud.client.endpoint, "ONE_AUTH": str(folder / "one_auth")}
+    (trusted := folder / "trusted").mkdir(exist_ok=True)
+    shutil.copy(trust.file(cloud.client.endpoint), trusted / "ca.crt")
+    return os.environ | {
+        "ONE_XMLRPC": cloud.client.endpoint,
+        "ONE_AUTH": str(folder / "one_auth"),
+        "ONE_CERT_DIR": str(trusted),
+    }
 
 
 def test_an_upload_is_larger_than_a_pods_scratch_space(cloud: Cloud, tmp_path: Path) -> None:
