@@ -206,6 +206,7 @@ def floating_zone(
 ) -> Iterator[onezones.Zone]:
     """A Ready zone of three servers behind an address of MetalLB, from examples/metallb.yaml."""
     with lend("metallb", request) as zone:
+        zone.wait_until_reconciled()  # Only then do all servers' certificates name the address.
         yield zone
 
 

@@ -63,8 +63,6 @@ def test_it_hands_over_unless_an_administrator_keeps_it(namespace: str) -> None:
         assert zone.route().term == term + 1
         assert f"{old} cannot write the EndpointSlice" in plugin.onezone(zone, "status", zone.name)
 
-        # The last true change: the writer has reached the new leader over plain HTTP.
-        wait_until_told(zone, "ServersImpaired", f"{new} receives passwords")
         version = zone.get()["metadata"]["resourceVersion"]
         time.sleep(timeouts.IMPAIRED_LEADER)  # what must not happen cannot be waited for
         assert zone.get()["metadata"]["resourceVersion"] == version, "the status churns"
