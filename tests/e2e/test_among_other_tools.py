@@ -183,7 +183,9 @@ def test_reverted_volumes_and_a_restored_namespace(namespace, tmp_path):
     claim = onezonebackups.CLAIM
     claim_spec = claim["spec"] | {"storageClassName": movable_volumes.CLASS}
     kube.apply(claim | {"spec": claim_spec}, "-n", namespace)
-    zone = declare(namespace, resources=RESOURCES, backup={"storage": onezonebackups.STORAGE})
+    # The quota would refuse a scheduled backup's Job, and the zone would wait for that.
+    backup = {"storage": onezonebackups.STORAGE, "suspend": True}
+    zone = declare(namespace, resources=RESOURCES, backup=backup)
     zone.wait_until_ready(3)
     ask(namespace, "march", zoneRef={"name": zone.name})
     zone.wait_until_waiting_for("PodRefused")
