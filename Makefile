@@ -105,6 +105,7 @@ exhaust: deps # visit every reachable state of a small zone
 chaos: deps # run real servers under kills, partitions and full disks (SECONDS_OF_CHAOS=600)
 	$(RUN) proof.chaos --seconds $(or $(SECONDS_OF_CHAOS),600)
 endurance: deps # keep one zone at work through an upgrade, maintenance and faults (MINUTES=90, SEED=1)
+	$(RUN) lab.hostlab prepare
 	$(RUN) proof.endurance --minutes $(or $(MINUTES),90) --seed $(or $(SEED),1) $(if $(MINUTES),,--write-table)
 chaos-cloud: deps # run every operation under every fault of the leader, on real hypervisors (SEED=n)
 	$(RUN) lab.hostlab prepare

@@ -1,5 +1,7 @@
 """Keeps one zone of real servers at work for long, and checks that it loses and leaks nothing.
 
+Two real guests must keep their connections from the former release to the end.
+
 The first third of a run has every step that restarts a server. In the rest, the *steady phase*, the
 same processes live through faults, backups and changes of the leader. Begin reading at ``run``.
 

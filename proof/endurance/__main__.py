@@ -1,6 +1,6 @@
 """``python -m proof.endurance``: keeps one zone at work through an upgrade, maintenance and faults.
 
-It needs ip, cc, this repository's history, and root or user namespaces.
+It needs root, the host lab, cc and this repository's history.
 """
 
 import argparse
@@ -13,7 +13,6 @@ from pathlib import Path
 
 from lab.results import current_commit, save_proof
 from lab.zonelab.cables import own_network
-from lab.zonelab.machines import become_root
 from proof.endurance import trends
 from proof.endurance.run import Run
 
@@ -41,7 +40,6 @@ def main() -> int:
     options = parser.parse_args()
     if options.minutes < 1:
         parser.error("--minutes must be at least 1")
-    become_root()
     # The servers are detached, so these signals must stop them as Ctrl-C does.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     for number in (signal.SIGTERM, signal.SIGHUP):

@@ -6,21 +6,23 @@ import shutil
 import sys
 import time
 from contextlib import AbstractAsyncContextManager
-from functools import partial
 from pathlib import Path
 
-from lxml import etree
-
 from lab import history
+from lab.cloudlab.cloud import Cloud
+from lab.hostlab.lab import Lab
 from lab.processes import BenchmarkError
-from oned.cli.server.local_cloud import SHARED, id_of, state_of
 from oned.model.tables.levels import LATEST
-from oned.model.vm_states import State
+from oned.net.pki.ssh import PUBLIC_KEY
+from oned.storage.sealed.envelope import is_sealed
 from proof.endurance.ledger import Restore
 from proof.endurance.zone import FIRST, NAMES, SECOND, THIRD, InstalledZone, wait_until
 
-_ON_LOCAL_DISKS = "vm_blocked"
-_PLACE = "HISTORY_RECORDS/HISTORY[last()]"
+_HTTPS, _CREDENTIALS, _SEALING = "HTTPS", "protected credentials", "sealed backups"
+_PROTECTIONS = {_HTTPS, _CREDENTIALS, _SEALING}
+_NEED_A_PERSON = ("recovery_key", "no_backups")
+"""The problems that the upgrade leaves until ``create_recovery_key``."""
+
 _ROTATION_STAGES = 3
 _OPERATION_SECONDS = 3.0
 _RELOAD_SECONDS = 3.0
@@ -45,12 +47,29 @@ class Administrator:
         self.restored: Restore | None = None
         self.backups = 0
 
-    async def upgrade(self, source: Path) -> None:
-        """Restart one server after another from ``source``, and wait for the data migrations."""
+    async def add_hypervisor(self, lab: Lab) -> Cloud:
+        """Let the zone and the lab's host trust each other, and register that host."""
         zone = self._zone
+        lab.authorize((zone.installations[FIRST].var / ".ssh" / PUBLIC_KEY).read_text())
+        await zone.command(FIRST, "onehost", "trust", lab.hosts[0].address, "--confirm")
+        cloud = Cloud(zone.local.client(zone.endpoints()[FIRST]), lab)
+        await asyncio.to_thread(cloud.register)
+        return cloud
+
+    async def upgrade(self, source: Path) -> None:
+        """Hold the level of an unprotected zone, and restart each server from ``source``."""
+        zone = self._zone
+        await zone.command(FIRST, "onezone", "level", 0, "--hold")
         for name in NAMES:
             zone.install(name, source)
             await self._restart(name)
+        if found := await self._protections():
+            raise BenchmarkError(f"the former release's zone already has {sorted(found)}")
+
+    async def release_level(self) -> None:
+        """Release the level, and wait until the zone has migrated and protected itself."""
+        zone = self._zone
+        await zone.command(FIRST, "onezone", "level", 0, "--release")
 
         async def is_migrated() -> bool:
             status = await zone.status(FIRST)
@@ -59,7 +78,21 @@ class Administrator:
             return "No data migration" in await zone.command(FIRST, "onezone", "migrations", 0)
 
         await wait_until(is_migrated, "the level has risen and the data is migrated")
-        await zone.wait_until_healthy(_ON_LOCAL_DISKS, "recovery_key", "no_backups")
+        await zone.wait_until_healthy(*_NEED_A_PERSON)
+        if missing := _PROTECTIONS - await self._protections():
+            raise BenchmarkError(f"the upgraded zone lacks {sorted(missing)}")
+
+    async def _protections(self) -> set[str]:
+        """Return those of ``_PROTECTIONS`` that are in force. This replaces the latest backup."""
+        await self._take_backup()
+        statuses = (await self._zone.statuses()).values()
+        shown = await self._zone.command(FIRST, "onezone", "show", 0)
+        in_force = {
+            _HTTPS: "http://" not in shown,
+            _CREDENTIALS: all(it and it["credentials"] == "protected" for it in statuses),
+            _SEALING: is_sealed(self._backup),
+        }
+        return {name for name, holds in in_force.items() if holds}
 
     async def create_recovery_key(self) -> None:
         """Have all servers seal their backups for a new recovery key, and take a backup."""
@@ -75,22 +108,8 @@ class Administrator:
         }
         await zone.command(FIRST, str(history.ROOT / "packaging/nightly-backup"))
         (first.var / "nightly-backup.copied").touch()
-        await zone.wait_until_healthy(_ON_LOCAL_DISKS)
+        await zone.wait_until_healthy()
         await self.back_up()
-
-    async def move_to_shared_storage(self, pause: AbstractAsyncContextManager[None]) -> None:
-        """Move the running VMs that the former release has put on local disks, as advised.
-
-        ``pause`` holds the tenants back, whose operations would make a move fail.
-        """
-        command = partial(self._zone.command, FIRST, "onevm")
-        async with pause:
-            await asyncio.sleep(_OPERATION_SECONDS)
-            for vm in etree.fromstring(await command("list", "--xml")):
-                if state_of(vm) is State.RUNNING and vm.findtext(f"{_PLACE}/DS_ID") == "0":
-                    host = vm.findtext(f"{_PLACE}/HID")
-                    await command("migrate", id_of(vm), host, SHARED, "--live", "--wait")
-        await self._zone.wait_until_healthy()
 
     async def _restart(self, name: str) -> None:
         await self._zone.command(name, "oned", "drain")

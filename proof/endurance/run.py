@@ -18,7 +18,9 @@ from functools import partial
 from pathlib import Path
 
 from lab import history
+from lab.cloudlab.contact import in_touch, start_lax_guests
 from lab.cloudlab.servers import Servers
+from lab.hostlab.lab import Lab, temporary
 from lab.processes import BenchmarkError
 from lab.zonelab.cables import Cables
 from proof.chaos.clients import Caller
@@ -43,6 +45,7 @@ _STEADY_FAULTS = (
 """None of these restarts a server."""
 
 _TENANTS = 3
+_PING_PAUSE_SECONDS = 1.0
 _ROUND_SECONDS = 30.0
 _ROUNDS_PER_BACKUP = 4
 _WARM_UP_ROUNDS_MIN = 6
@@ -84,9 +87,10 @@ class Run:
         """Create the zone, run to the end or to a fatal error, stop the zone, and judge it."""
         try:
             async with AsyncExitStack() as stack:
+                lab = stack.enter_context(temporary(self._directory / "lab", 1))
                 stack.push_async_callback(self._zone.close)
                 await stack.enter_async_context(asyncio.timeout(self._seconds + _OVERTIME_SECONDS))
-                await self._live(stack)
+                await self._live(stack, lab)
         except Exception:  # noqa: BLE001 (what was recorded so far is still judged)
             self.wrong.append(f"the run ended early: {traceback.format_exc()}")
         finally:
@@ -113,8 +117,8 @@ class Run:
             f" {len(self.wrong)} violations."
         )
 
-    async def _live(self, stack: AsyncExitStack) -> None:
-        """Create the zone and its tenants, and go through all phases and the final checks."""
+    async def _live(self, stack: AsyncExitStack, lab: Lab) -> None:
+        """Create the zone, its tenants and guests, and go through all phases and checks."""
         zone = self._zone
         history.extract(history.RELEASES[FORMER_RELEASE], self._directory, "oned/src")
         # The servers run a copy, so that the checkout may change meanwhile.
@@ -128,19 +132,26 @@ class Run:
         ]
         users = [sampling.USER, *(tenant.name for tenant in self._tenants)]
         await asyncio.to_thread(create_cloud, zone, users)
+        cloud = await self._administrator.add_hypervisor(lab)
+        guests = await asyncio.to_thread(start_lax_guests, cloud)
+        await asyncio.to_thread(stack.enter_context, in_touch(guests, _PING_PAUSE_SECONDS))
         nemesis = Nemesis(zone, [*_SHARED_FAULTS, *_STEADY_FAULTS], self._seed, self._say)
         async with asyncio.TaskGroup() as tasks:
             working = [tasks.create_task(tenant.work()) for tenant in self._tenants]
-            await self._maintain(nemesis, present)
+            await self._maintain(nemesis, present, caller)
             await self._endure(nemesis, sampling.Sampler(zone, caller))
             async with self._tenants_paused():
                 for task in working:
                     task.cancel()
         await self._inspect()
 
-    async def _maintain(self, nemesis: Nemesis, present: Path) -> None:
+    async def _maintain(self, nemesis: Nemesis, present: Path, caller: Caller) -> None:
         """Take the administrator's steps, with equal pauses in which only the tenants work."""
         administrator = self._administrator
+
+        async def use_https() -> None:
+            self._zone.use_https()
+            caller.endpoints = list(self._zone.endpoints().values())
 
         async def inject_shared_faults() -> None:
             for name in _SHARED_FAULTS:
@@ -148,10 +159,9 @@ class Run:
 
         steps: dict[str, Callable[[], Awaitable[None]]] = {
             "upgrading": partial(administrator.upgrade, present),
+            "giving the clients HTTPS": use_https,
+            "releasing the level": administrator.release_level,
             "creating a recovery key": administrator.create_recovery_key,
-            "moving VMs to shared storage": partial(
-                administrator.move_to_shared_storage, self._tenants_paused()
-            ),
             "replacing the CA": administrator.replace_authority,
             "replacing two servers": administrator.replace_servers,
             "injecting shared faults": inject_shared_faults,
@@ -200,7 +210,7 @@ class Run:
         return sample
 
     async def _inject(self, nemesis: Nemesis, kind: type[Fault], scope: Scope | None) -> None:
-        """Inject and heal one fault, note its violations, and wait until no problem stands."""
+        """Inject and heal one fault, note its violations, and wait until the zone is healthy."""
         self._say(await nemesis.inject(kind, scope))
         self._faults += 1
         self.wrong += nemesis.wrong

@@ -30,7 +30,10 @@ _OTHERS_MAY_USE = (-1, -1, -1, -1, -1, -1, 1, -1, -1)
 
 
 def create_cloud(zone: Zone, users: list[str]) -> None:
-    """Create the cloud of ``oned demo``, a second network, and users of both. This blocks."""
+    """Create the cloud of ``oned demo``, a second network, and users of both. This blocks.
+
+    The demo gets a cluster of its own, and leaves the default one to a real host.
+    """
     client = zone.local.client(zone.endpoints()[zone.names[0]])
     cloud = DemoCloud(client, "GRAPHICS = [TYPE = VNC, RANDOM_PASSWD = YES]")
     wait_until(lambda: cloud.advance() is None, "running the demo's VMs")
@@ -38,6 +41,7 @@ def create_cloud(zone: Zone, users: list[str]) -> None:
         client.call(f"one.{noun}.chmod", DEMO_ID, *_OTHERS_MAY_USE)
     client.call("one.vn.allocate", _RESERVABLE, -1)
     client.call("one.vn.chmod", RESERVABLE_ID, *_OTHERS_MAY_USE)
+    cloud.isolate()
     for user in users:
         client.call("one.user.allocate", user, PASSWORD, "core")
 

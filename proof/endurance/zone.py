@@ -1,6 +1,6 @@
-"""A zone with HTTPS whose servers are installed, started and joined as on bare metal.
+"""A zone whose servers are installed, started and joined as on bare metal.
 
-It needs a network namespace of its own, because its ports are fixed.
+Its settings turn on no protection. It needs its own network namespace for its fixed ports.
 """
 
 import asyncio
@@ -10,7 +10,7 @@ import shutil
 import ssl
 import time
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from lab.processes import BenchmarkError
@@ -37,7 +37,6 @@ FEDERATION = [ SERVER_ID = "AUTO" ]
 PEER = [ PORT = {peer}, LISTEN_ADDRESS = "127.0.0.1", DIRECTORY = "{etc}/peers" ]
 ADMIN = [ PORT = {admin}, LISTEN_ADDRESS = "127.0.0.1" ]
 HM_MAD = [ ARGUMENTS = "-p {events} -b 127.0.0.1" ]
-API_TLS = [ CERTIFICATE = "{etc}/tls/tls.crt", KEY = "{etc}/tls/tls.key", CA = "{etc}/tls/ca.crt" ]
 RAFT = [ LOG_RETENTION = 1000 ]
 """
 
@@ -56,6 +55,11 @@ class _InstalledServer(ProxiedServer):
     """A server that starts with the same environment as the commands on its machine."""
 
     installation: Machine = field(kw_only=True)
+    uses_https: bool = field(default=False, kw_only=True)
+
+    @property
+    def scheme(self) -> str:
+        return "https" if self.uses_https else "http"
 
     def environment(self, **_of_local_zone: object) -> dict[str, str]:
         return self.installation.variables()
@@ -83,6 +87,13 @@ class InstalledZone(Zone):
         shutil.copy(self.installations[FIRST].etc / "ca/ca.crt", self.local.trusted)
         self._context = client_context()
         load_authorities(self._context, self.local.trusted)
+
+    def use_https(self) -> None:
+        """Give the commands the servers' https:// URLs, which ``endpoints`` then returns too."""
+        for name, server in self.local.servers.items():
+            assert isinstance(server, _InstalledServer)
+            self.local.servers[name] = secure = replace(server, uses_https=True)
+            server.installation.environment["ONE_XMLRPC"] = secure.endpoint
 
     async def command(self, name: str, program: str, *words: object) -> str:
         """Run a program on a server's machine, append it to commands.log, and return its output.
@@ -187,14 +198,21 @@ class InstalledZone(Zone):
         texts.pop("flapping", None)
         return texts
 
-    async def wait_until_healthy(self, *tolerated: str) -> None:
-        """Wait until no other problems stand than those named. Raise BenchmarkError otherwise."""
+    async def wait_until_healthy(self, *expected: str) -> None:
+        """Wait for a leader, and until exactly these problems and ``former_defaults`` stand.
+
+        That notice lasts, because the guests depend on those defaults.
+
+        Raises:
+            BenchmarkError: not within two minutes.
+        """
+        wanted = {*expected, "former_defaults"}
 
         async def is_healthy() -> bool:
-            return set(await self.problems()) <= set(tolerated) and bool(await self.leader())
+            return set(await self.problems()) == wanted and bool(await self.leader())
 
         try:
-            await wait_until(is_healthy, "no problem stands")
+            await wait_until(is_healthy, f"the problems are {sorted(wanted)}")
         except BenchmarkError as error:
             raise BenchmarkError(f"{error}: {await self.problems()}") from None
 

@@ -2,18 +2,16 @@
 
 import os
 import re
-import socket
 import subprocess
 import sys
-import threading
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
 from lab.cloudlab import gates
-from lab.cloudlab.cloud import Cloud, settle, vm_template, with_start_script
+from lab.cloudlab.cloud import Cloud, settle
+from lab.cloudlab.contact import PATIENCE_SECONDS, connects, in_touch, pings, start_lax_guests
 from lab.cloudlab.servers import exchange_keys
 from lab.hostlab import guests
 from lab.hostlab.lab import temporary
@@ -22,9 +20,6 @@ from oned.model.vm_states import State
 from tests.oned.processes.mixed_zone import PRESENT, MixedZone, written_to
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
-
-ECHO = 7
-PATIENCE = 30
 
 
 @pytest.fixture
@@ -71,43 +66,6 @@ def test_leaders_of_two_releases_finish_each_others_orders(lab, last_release, tm
         assert [len(lab.runs(f"one-{vm}")) for vm in vms] == [2, 1, 1]
 
 
-def pings(address, seconds=2):
-    words = ["busybox", "ping", "-c", "1", "-W", str(seconds), address]
-    return subprocess.run(words, capture_output=True, check=False).returncode == 0
-
-
-def connects(address):
-    with socket.socket() as connection:
-        connection.settimeout(2)
-        return connection.connect_ex((address, ECHO)) == 0
-
-
-@contextmanager
-def in_touch(addresses):
-    """Keep one TCP connection to each address, and ping it. No ping or byte may be lost."""
-    settle(lambda: [it for it in addresses if not connects(it)])
-    has_ended = threading.Event()
-
-    def talk(connections):
-        is_last = False
-        while not is_last:
-            is_last = has_ended.wait(0.2)
-            for address, connection in connections.items():
-                connection.sendall(b"x")
-                assert connection.recv(1) == b"x", address
-                assert pings(address, PATIENCE), address
-
-    with ExitStack() as stack, ThreadPoolExecutor(1) as pool:
-        opened = (socket.create_connection((it, ECHO), PATIENCE) for it in addresses)
-        connections = dict(zip(addresses, map(stack.enter_context, opened), strict=True))
-        talking = pool.submit(talk, connections)
-        try:
-            yield
-        finally:
-            has_ended.set()
-        talking.result()
-
-
 def shell(zone, line):
     """Run a command line as oneadmin, and return its output."""
     variables = {
@@ -122,7 +80,6 @@ def shell(zone, line):
 
 
 def test_guests_keep_their_connections_until_the_former_defaults_end(lab, last_release, tmp_path):
-    """Each guest names a group that allows only ping, and also uses an address without a lease."""
     zone = MixedZone(tmp_path / "zone", servers=1)
     with ExitStack() as stack:
         stack.callback(zone.down)
@@ -130,18 +87,9 @@ def test_guests_keep_their_connections_until_the_former_defaults_end(lab, last_r
         exchange_keys(zone.directory, lab)
         cloud = connect(zone, lab)
         cloud.register()
-        image = cloud.import_image("linux", guests.linux())
-        group = cloud.ensure("secgroup", "ping", "RULE = [RULE_TYPE = INBOUND, PROTOCOL = ICMP]")
-        networks, vms, leased, taken = [], [], [], []
-        for number, driver in ((80, "bridge"), (90, "fw")):
-            leased.append(lab.address(number))
-            taken.append(lab.address(number + 1))
-            link = f"VN_MAD = {driver} BRIDGE = br0 AR = [TYPE = IP4, IP = {leased[-1]}, SIZE = 1]"
-            networks.append(cloud.ensure("vn", driver, link, -1))
-            nic = f"NETWORK = {driver}, SECURITY_GROUPS = {group}"
-            template = vm_template(image, 128).replace("NETWORK = lab", nic)
-            script = f"#!/bin/sh\nifconfig eth0:1 {taken[-1]}\nnc -ll -p {ECHO} -e cat &\n"
-            vms.append(cloud.deploy(with_start_script(template, script.encode()), lab.hosts[0]))
+        lax = start_lax_guests(cloud)
+        networks, vms = [it.network for it in lax], [it.vm for it in lax]
+        leased, taken = [it.leased for it in lax], [it.taken for it in lax]
 
         def unsettled():
             """List the VMs whose host has yet to apply their networks or load their rules."""
@@ -153,7 +101,7 @@ def test_guests_keep_their_connections_until_the_former_defaults_end(lab, last_r
                 for it in cloud.info(kind, oid).iterfind(f"{state}_VMS/ID")
             ]
 
-        with in_touch(leased + taken):
+        with in_touch(lax):
             zone.down()
             zone.start_missing(PRESENT)
             zone.wait_until_migrated()
@@ -167,7 +115,7 @@ def test_guests_keep_their_connections_until_the_former_defaults_end(lab, last_r
                 cloud.call("vm.action", action, vm)
             for vm in vms:
                 cloud.wait_for_vm(vm, state)
-        with in_touch(leased + taken):
+        with in_touch(lax):
             report = shell(zone, "onezone check")
         listed = "Security group 0 keeps unsafe defaults: OPEN. Also affected: Network 1, 2"
         assert listed in report
@@ -177,6 +125,6 @@ def test_guests_keep_their_connections_until_the_former_defaults_end(lab, last_r
         assert not shell(zone, command.replace("onevnet update ID", "onesecgroup update 0"))
         settle(unsettled)
         settle(lambda: [it for it in taken if pings(it)] + [it for it in leased if connects(it)])
-        assert [pings(it, PATIENCE) for it in leased] == [True, True]
+        assert [pings(it, PATIENCE_SECONDS) for it in leased] == [True, True]
         settle(lambda: "keeps unsafe defaults" in shell(zone, "onezone check"))
         cloud.clear()
