@@ -72,6 +72,7 @@ def test_a_revert_needs_the_snapshots_cpu(cloud: Cloud, zone: Servers, tmp_path:
     guest.change("snapshotrevert", 0)
     assert old.domains() == [f"one-{guest.vm}"]
     move(guest, new)
+    guest.error = ""  # The next revert succeeds, which removes it.
     guest.change("snapshotrevert", 0)
     with pytest.raises(ClientError, match="No CPU feature aes"):
         move(guest, old)
