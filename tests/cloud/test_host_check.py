@@ -168,7 +168,6 @@ def updated(cloud: Cloud, host: Host, attributes: str) -> Iterator[None]:
 def test_good_hosts_have_no_finding_and_stay_as_they_are(cloud: Cloud, host: Host) -> None:
     state = f"ip -o link; nft list ruleset; ss -ltn; find -L {DATASTORES} -printf '%p %C@\\n'"
     assert [findings(cloud, it) for it in cloud.lab.hosts] == [[]] * 3
-    settle(lambda: "4921" in as_root(host, "ss -ltn"))  # An automatic check may be running.
     before = as_root(host, state)
     assert onehost_check(cloud, "1") == (0, f"{host.address}: no problems found\n", "")
     assert as_root(host, state) == before

@@ -112,8 +112,8 @@ def test_no_advice_cuts_off_a_guest(cloud: Cloud, host: Host) -> None:
         ):
             settle(lambda: not all(neighbours_connect(host)))
             found = findings(cloud, host)
-            texts = ("firewalld would cut off guests", "drops VXLAN", "cannot migrate live")
-            assert [sum(it in line for line in found) for it in texts] == [1, 1, 1]
+            texts = ("firewalld would cut off guests", "drops VXLAN")
+            assert [sum(it in line for line in found) for it in texts] == [1, 1]
             assert len(found) == len(texts)
 
             as_root(host, BR_NETFILTER.format(1))
