@@ -97,7 +97,7 @@ def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m proof.acceptance", description=__doc__)
     add = parser.add_argument
     add("--template", required=True, help="the name or ID of a VM template")
-    add("--port", type=int, default=22, help="a TCP port on which the guest answers")
+    add("--port", type=int, default=22, help="a guest's TCP port that its security groups open")
     add("--ssh", default="ssh -l root", help="logs in to the hosts, to read them")
     add("--needs", nargs="*", choices=NEEDS, default=[], help="fail unless the zone has these")
     add("--fence", default="", metavar="HOST", help="rehearse its failure, which powers it off")
