@@ -3,6 +3,8 @@
 import importlib.util
 import json
 import re
+import sys
+import sysconfig
 import tarfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -33,6 +35,8 @@ _IMPORTED = (
     *("oned", "lab", "tests.cloud"),
 )
 """What the tests of the packet filter need in a host."""
+_SOURCES = "/srv/sources"
+_PYTHON = Path(sys.base_prefix, "bin", f"python{sysconfig.get_python_version()}").resolve()
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -54,12 +58,19 @@ def zone(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers
 
 @pytest.fixture
 def sources(lab: Lab) -> str:
-    """An archive from which the hosts' own Python runs those tests."""
+    """An archive for a host's root directory, with those tests and this machine's Python.
+
+    The host's own Python is too old for them.
+    """
+    library = Path(sysconfig.get_path("stdlib")).resolve()
+    modules = (it for it in library.iterdir() if it.name not in ("site-packages", "test"))
     with tarfile.open(lab.shared / "sources.tar", "w") as archive:
+        for path in (_PYTHON, *modules, *library.parent.glob("*.so*")):
+            archive.add(path)
         for name in _IMPORTED:
             spec = importlib.util.find_spec(name)
-            (path,) = map(Path, spec.submodule_search_locations or [spec.origin])
-            archive.add(path, "/".join((*name.split(".")[:-1], path.name)))
+            path, *_ = map(Path, spec.submodule_search_locations or [spec.origin])
+            archive.add(path, "/".join((_SOURCES, *name.split(".")[:-1], path.name)))
     return "/shared/sources.tar"
 
 
@@ -69,9 +80,9 @@ def test_the_packet_filters(lab: Lab, sources: str) -> None:
     def run(host: Host, selection: str) -> str:
         files = " ".join(f"tests/cloud/test_{name}_filter.py" for name in ("packet", "switch"))
         options = "-q -p no:cacheprovider --noconftest --disable-warnings --tb=short"
-        script = f"""modprobe -a 8021q openvswitch; cd $(mktemp -d); tar -xf {sources}
+        script = f"""modprobe -a 8021q openvswitch; tar -C / -xf {sources}; cd {_SOURCES}
             export ONEZONE_SLOW_HOST=1; exec >/tmp/filter.log 2>&1
-            python3 -m pytest {options} -k '{selection}' {files} || true"""
+            {_PYTHON} -m pytest {options} -k '{selection}' {files} || true"""
         host.run("sh", "-ec", script, user="root")
         return "".join(host.read("/tmp/filter.log"))
 
