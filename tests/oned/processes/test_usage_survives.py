@@ -92,7 +92,8 @@ def check_accounting(one, sh):
     assert sh("oneacct -g users") == sh("oneacct -e 2020-01-01") == ""
     for option, error in (("-e 01/01/2040", "2037"), ("-t Mars", "zone"), ("--xpath [", "invalid")):
         assert error in sh.refused(f"oneacct {option}")
-    sh("oneshowback calculate -s 01/2020")
+    code, _, warning = sh.run("oneshowback calculate -s 01/2020")
+    assert (code, "past months keep theirs" in warning) == (0, True), warning
     costs = sh("oneshowback list -s 01/2020 -u oneadmin --csv --no-header -l COST").split()
     assert sum(map(int, costs)) == old.ETIME - old.STIME
     assert one.vmpool.showback(-2, -1, -1, -1, -1).SHOWBACK[0].VMNAME == "billed"

@@ -13,12 +13,14 @@ import pytest
 from lab.zonelab.cables import listen_everywhere
 from oned.cli.server import local_zone
 from tests.oned.processes.local_zone import LocalZone
+from tests.oned.processes.mixed_zone import MixedZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 
 FLOATING = ("192.0.2.100", "2001:db8::100")
 GENEROUS_SECONDS = 40.0
 PROBED = ("address", "key", "hook_script", "settings")
+SECRET_VM = "CPU=1 MEMORY=8 CONTEXT=[PASSWORD=secret]"
 
 
 def ip(words):
@@ -137,18 +139,16 @@ def test_a_leader_that_clients_cannot_reach_gives_up_the_address(zone, fault, sa
     ip(f"link set port{first} master switch up")
 
 
-def test_the_key_is_judged_by_the_majority_and_then_by_what_is_stored(zone):
+def test_a_protected_zone_judges_the_key_by_what_is_stored(zone):
     first = zone.leads()
     others = [n for n in range(3) if n != first]
     files = [zone.path(n, "peers/one_key") for n in others]
     right = files[0].read_text()
+    vm = zone.call("one.vm.allocate", SECRET_VM, True)
     files[0].unlink()
     assert zone.until_found(others[0], "one_key").startswith("degraded: lacks the file one_key")
-    files[0].write_text("x" * 32)
-    zone.until_found(others[0], "degraded: has another one_key than server-")
-    vm = zone.call("one.vm.allocate", "CPU=1 MEMORY=8 CONTEXT=[PASSWORD=secret]", True)
-    files[1].write_text("x" * 32)
-    for n in others:
+    for n, file in zip(others, files, strict=True):
+        file.write_text("x" * 32)
         zone.until_found(n, "than the zone's attributes are encrypted with")
     assert (zone.found(first), zone.leads()) == ([], first)
 
@@ -157,6 +157,31 @@ def test_the_key_is_judged_by_the_majority_and_then_by_what_is_stored(zone):
     zone.until_fit()
     zone.call("one.zone.transferleader", 0, others[0])
     assert "[secret]" in zone.call("one.vm.info", vm, True)
+
+
+def test_an_unprotected_zone_judges_the_key_by_the_majority_until_it_stores_a_secret(tmp_path):
+    zone = Zone(tmp_path)
+    try:
+        zone.prepare()
+        for n in range(3):
+            shutil.copy(tmp_path / "one_key", zone.path(n, "peers"))
+        MixedZone(tmp_path).found_unprotected()
+        (tmp_path / "one_key").unlink()
+        zone.until_fit()
+        first = zone.leads()
+        others = [n for n in range(3) if n != first]
+        files = [zone.path(n, "peers/one_key") for n in others]
+        files[0].unlink()
+        assert zone.until_found(others[0], "one_key").startswith("degraded: lacks the file one_key")
+        files[0].write_text("x" * 32)
+        zone.until_found(others[0], "degraded: has another one_key than server-")
+        zone.call("one.vm.allocate", SECRET_VM, True)
+        files[1].write_text("x" * 32)
+        for n in others:
+            zone.until_found(n, "than the zone's attributes are encrypted with")
+        assert (zone.found(first), zone.leads()) == ([], first)
+    finally:
+        zone.down()
 
 
 def test_the_ssh_key_counts_once_there_is_a_real_host(zone):
