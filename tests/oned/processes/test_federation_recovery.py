@@ -1,4 +1,4 @@
-"""A federation of release 0.4 is upgraded, has its master restored, and loses the master's site."""
+"""A federation has its master restored, and then loses the master's site."""
 
 import shutil
 import urllib.request

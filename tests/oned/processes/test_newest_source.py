@@ -149,11 +149,13 @@ def test_the_operators_recovery_reports_a_newer_archive(archived):
     assert "is newer than this database" in report
 
 
-def test_a_forced_recovery_without_the_key_takes_the_survivor(archived):
+def test_a_forced_recovery_without_the_key_takes_the_survivor(archived, tmp_path):
     archived.kill(archived.listed()[0])
     write_and_archive(archived, "acknowledged")
     archived.down()
+    one_key = (archived.directory / "one_key").move(tmp_path / "elsewhere")
     assert "is left out" in archived.run("onedb", "recover", "--confirm", "--force")
+    one_key.move(archived.directory / "one_key")
     assert documents_after_a_write(archived) == ["new"]
 
 

@@ -35,7 +35,7 @@ class Course:
             zone_endpoint=self.servers[name]["endpoint"],
             bootstrap="",
         )
-        environment["ONED_FOUNDING"] = json.dumps(request, separators=(",", ":"))
+        environment["ONED_REBUILD"] = json.dumps(request, separators=(",", ":"))
         configuration = self.zone.directory / name / "oned.conf"
         return onedb("prepare", "-c", configuration, environment=environment)
 

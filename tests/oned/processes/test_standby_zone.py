@@ -52,8 +52,10 @@ def test_a_handover_loses_and_doubles_nothing_although_leaders_are_killed(sites)
     assert writer.acknowledged.items() <= standby.documents().items()
     old, new = (it.rows(it.leader()["name"]) for it in (primary, standby))
     own = {"zone_pool", "user_pool", "pool_control", "db_versioning", "system_attributes"}
-    assert {it for it in old if old[it] != new[it]} <= own | {"audit_records", "audit_senders"}
+    of_promotion = {"audit_records", "audit_senders", "call_receipts"}
+    assert {it for it in old if old[it] != new[it]} <= own | of_promotion
     assert old["audit_records"] < new["audit_records"]
+    assert old["call_receipts"] <= new["call_receipts"]
     assert {name for name, _ in old["pool_control"] ^ new["pool_control"]} == {"zone_server"}
     zone = standby.one.zone.info(0)
     assert [it.ENDPOINT for it in zone.SERVER_POOL.SERVER] == [
@@ -77,10 +79,13 @@ def test_a_drill_changes_nothing_and_a_disaster_takes_precautions(sites):
     until(lambda: standby.report()["standby"]["index"] >= applied, "it follows")
     assert "s behind its primary" in standby.run("onezone", "show", 0)
     assert 0 < standby.metrics()["oned_standby_lag_seconds"] < 60
-    assert "one_key" in standby.run("onezone", "promote", 0, "--drill", code=255)
-    for key in primary.directory.rglob("one_key"):
-        shutil.copy(key, standby.directory / key.relative_to(primary.directory))
     standby.down()
+    (standby.directory / "one_key").write_text("x" * 32)
+    standby.up()
+    said = standby.run("onezone", "promote", 0, "--drill", code=255)
+    assert "lacks the primary's one_key" in said
+    standby.down()
+    shutil.copy(primary.directory / "one_key", standby.directory)
     standby.up()
     assert "no problems found" in standby.run("onezone", "check")
 
@@ -136,8 +141,6 @@ def test_a_drill_finds_a_stale_standby_and_three_servers_start_again_after_a_gap
     primary = sites.primary(more=",BASE_INTERVAL=5")
     standby = sites.standby(servers=3)
     standby.down()
-    for key in primary.directory.glob("one_key"):
-        shutil.copy(key, standby.directory)
     (history,) = sites.archive.iterdir()
     for number in range(40):  # more than fits into one entry
         primary.one.document.allocate(f"NAME=d{number} TEXT={'x' * 50_000}", 7)
