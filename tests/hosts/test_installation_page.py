@@ -1,7 +1,7 @@
 """Follows the page on installing on bare metal, from empty machines to a restored zone.
 
-The test types the page's commands. It only fills in a token, a key and a date, confirms a
-question, and emulates the guest, since the lab has no KVM.
+The test types the page's commands. It only fills in a token, a key, a date and a webhook, confirms
+a question, and emulates the guest, since the lab has no KVM.
 """
 
 import re
@@ -21,7 +21,24 @@ PAGE = "install-bare-metal.md"
 SERVERS = ("server-0", "server-1", "server-2")
 FLOATING = "192.168.150.100"
 WHOLE = ["follower", "follower", "leader"]
-IN_THE_LAB = {"onehost prepare": "onehost prepare --yes", "-i kvm -v kvm": "-i qemu -v qemu"}
+IN_THE_LAB = {
+    "onehost prepare": "onehost prepare --yes",
+    "-i kvm -v kvm": "-i qemu -v qemu",
+    "https://example.org/webhook": "http://vault:8080/webhook",
+}
+WEBHOOK = """
+import http.server
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(200)
+        self.end_headers()
+
+server = http.server.ThreadingHTTPServer(("", 8080), Handler)
+print("ready", flush=True)
+server.serve_forever()
+"""
 IDENTITY = """
 files="/etc/one/ca/ca.key /etc/one/tls/ca.crt /var/lib/one/.one/one_key /var/lib/one/.one/one_auth"
 sha256sum $files; stat -c '%U %a' $files /etc/one/oned.conf
@@ -44,7 +61,8 @@ class Reader:
             text = block.text
             for typed, instead in IN_THE_LAB.items():
                 text = text.replace(typed, instead)
-            text = re.sub(r"one-\w+\.bck", self.newest_backup, text)
+            assert "example.org" not in text, "the lab needs a stand-in for this address"
+            text = re.sub(r"one-\S+\.bck", self.newest_backup, text)
             if "TOKEN" in text:
                 command = JOIN.findall(self.printed)[-1]
                 assert re.sub(r"echo \S+", "echo TOKEN", command) == text.strip()
@@ -91,6 +109,11 @@ def test_the_page_leads_to_a_guest_and_through_a_disaster(installed_lab: Install
     reader.follow("Keep the backups")
     wait_until(lambda: not problems(first), "nothing is left to do")
     identity = first.shell(IDENTITY)
+
+    webhook = hypervisors.computers["vault"].start("python3", "-c", WEBHOOK)
+    assert webhook.stdout is not None
+    assert webhook.stdout.readline() == "ready\n"
+    assert "ops has accepted a test" in reader.follow("Get notified")
 
     reader.follow("Add hosts")
     wait_until(lambda: first.shell("onehost list").count(" on\n") == 2, "the hosts report", 300)
