@@ -14,7 +14,6 @@ pytestmark = timeouts.limit(600)
 ASK = """
 import ssl, urllib.request
 context = ssl.create_default_context(cafile="/etc/one/tls/ca.crt")
-context.check_hostname = False  # The certificate does not name the console's Service.
 answers = (urllib.request.urlopen({url!r}, timeout=9, context=context) for _ in range({times}))
 print({{answer.status for answer in answers}})
 """

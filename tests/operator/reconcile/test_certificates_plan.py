@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from datetime import timedelta
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -24,6 +25,7 @@ from onezone_operator.reconcile.steps import (
     RetireAuthority,
     Wait,
 )
+from onezone_operator.resources.console import console_url
 from onezone_operator.resources.metadata import build_metadata
 from onezone_operator.resources.tls import api_hosts, build_certificate
 from tests.operator.support.certificate_facts import ISSUED, OWN, observe, with_authority
@@ -87,6 +89,7 @@ def test_names_of_the_api():
     hosts = api_hosts(zone)
     assert len(set(hosts)) == len(hosts)
     assert {"zone", "zone.front.svc", "zone-any.front.svc", "*.zone-servers.front.svc"} <= {*hosts}
+    assert urlsplit(console_url(zone)).hostname in hosts
     assert {"front.example", "192.0.2.10", "192.0.2.11", "2001:db8::1"} <= {*hosts}
     assigned = {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.99"}]}}}
     assert "192.0.2.99" in api_hosts(zone, assigned)

@@ -47,7 +47,8 @@ def api_hosts(zone: OneZone, service: Manifest | None = None) -> tuple[str, ...]
     spec = zone.spec
     namespace = zone.namespace
     hosts = []
-    for name in (naming.leader_service_name(zone.name), naming.any_service_name(zone.name)):
+    for name_of in (naming.leader_service_name, naming.any_service_name, naming.console_name):
+        name = name_of(zone.name)
         hosts += [name, f"{name}.{namespace}", f"{name}.{namespace}.svc"]
         hosts.append(f"{name}.{namespace}.svc.{_CLUSTER_DOMAIN}")
     servers = f"*.{naming.servers_service_name(zone.name)}.{namespace}.svc"
