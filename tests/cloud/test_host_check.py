@@ -36,6 +36,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 SHARED = f"{DATASTORES}/101"
 QEMU_CONF, SUDOERS = "/etc/libvirt/qemu.conf", "/etc/sudoers.d/oneadmin"
 RESTART_LIBVIRT = "kill $(cat /run/libvirtd.pid); sleep 2; until virsh list; do sleep 0.2; done"
+SSHD_CONFIG, RELOAD_SSHD = "/etc/ssh/sshd_config", "kill -HUP $(cat /run/sshd.pid); sleep 1"
 OWN_MOUNT = (
     f"rm {SHARED}; mkdir {SHARED}; mount -t tmpfs -o {{}},size=2g,uid=oneadmin tmpfs {SHARED}"
 )
@@ -113,6 +114,11 @@ FAULTS = {
         "A new connection fails.*refuses the login",
         "mv ~oneadmin/.ssh/authorized_keys{.off,}",
     ),
+    "no forwarding": Fault(
+        f"echo AllowTcpForwarding no >> {SSHD_CONFIG}; {RELOAD_SSHD}",
+        "VMs cannot migrate live: sshd on .* forbids TCP forwarding",
+        f"sed -i '$d' {SSHD_CONFIG}; {RELOAD_SSHD}",
+    ),
     "host name": Fault("hostname node1", "same host name as 10", "hostname node2"),
 }
 
@@ -176,6 +182,19 @@ def test_good_hosts_have_no_finding_and_stay_as_they_are(cloud: Cloud, host: Hos
 @pytest.mark.parametrize("name", FAULTS)
 def test_a_fault_is_named_until_it_is_repaired(cloud: Cloud, host: Host, name: str) -> None:
     assert_named(cloud, host, FAULTS[name])
+
+
+def test_only_a_migration_address_that_fails_is_named(cloud: Cloud, host: Host) -> None:
+    def found_with(address: str) -> list[str]:
+        cloud.call("host.update", cloud.host_id(host), f'MIGRATION_ADDRESS = "{address}"', 1)
+        return findings(cloud, host)
+
+    try:
+        assert found_with(host.address) == []
+        (finding,) = found_with(cloud.lab.address(99))
+    finally:
+        assert found_with("") == []
+    assert "cannot migrate live: Check the MIGRATION_ADDRESS" in finding
 
 
 def test_a_domain_that_libvirt_refuses_is_named(cloud: Cloud, host: Host) -> None:

@@ -84,10 +84,9 @@ async def require(host: str, address: str, seconds: float) -> None:
     A failed login under its name is left to the check of logins.
     """
     unused = "-W127.0.0.1:1"  # A refused connection shows that sshd has tried.
+    options = ("-oLogLevel=INFO", *remote.OPTIONS, unused)  # A lower level hides the reason.
     try:
-        await programs.run(
-            "ssh", *remote.OPTIONS, unused, *_destination(host, address), seconds=seconds
-        )
+        await programs.run("ssh", *options, *_destination(host, address), seconds=seconds)
     except programs.ProgramFailed as error:
         if "administratively prohibited" in str(error):
             raise Failed(
