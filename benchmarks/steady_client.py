@@ -1,8 +1,8 @@
 """A client that tries a write on a new connection at a fixed rate, whatever became of the last."""
 
 import asyncio
-import contextlib
 import itertools
+import ssl
 import threading
 import time
 from dataclasses import dataclass
@@ -24,15 +24,15 @@ class Attempt:
 
 
 class SteadyClient:
-    """Writes in a thread until it is closed.
+    """Writes in a thread until it is closed, over HTTPS if it is given a context ``tls``.
 
     Attributes:
         attempts: those that have ended, in that order.
     """
 
-    def __init__(self, load: Load) -> None:
+    def __init__(self, load: Load, tls: ssl.SSLContext | None = None) -> None:
         self.attempts: list[Attempt] = []
-        self._load = load
+        self._load, self._tls = load, tls
         self._is_closing = False
         self._thread = threading.Thread(target=lambda: asyncio.run(self._run()), daemon=True)
         self._thread.start()
@@ -68,11 +68,14 @@ class SteadyClient:
         self.attempts.append(Attempt(began, time.monotonic(), error))
 
     async def _write(self) -> str:
-        calls = HttpCalls(self._load.calls[0], self._load.success)
-        reader, writer = await asyncio.open_connection(self._load.host, self._load.port)
-        with contextlib.closing(writer):
+        load = self._load
+        calls = HttpCalls(load.calls[0], load.success)
+        reader, writer = await asyncio.open_connection(load.host, load.port, ssl=self._tls)
+        try:
             writer.write(calls.call())
             while data := await reader.read(RECEIVE_BYTES):
                 if outcome := calls.feed(data):
                     return "" if outcome[0] else outcome[1] or "an empty answer"
+        finally:
+            writer.transport.abort()  # TLS would wait for a dead server's goodbye.
         return "closed without an answer"

@@ -4,7 +4,6 @@ A client outside the cluster tries a write on a new connection every 50 ms. Each
 when the route changed and when MetalLB announced the address, which shows who caused a delay.
 """
 
-import asyncio
 import os
 import random
 import time
@@ -15,7 +14,7 @@ from contextlib import closing
 import pytest
 
 from benchmarks import machine
-from benchmarks.generator import RECEIVE_BYTES, HttpCalls, Load
+from benchmarks.generator import Load
 from benchmarks.steady_client import SteadyClient
 from benchmarks.systems.system import http_request
 from benchmarks.tables import Table
@@ -32,34 +31,13 @@ AFTERMATH_SECONDS = 2.0
 """The fault lasts this long after the first write, so that a second pause would count too."""
 
 
-class SteadyHttpsClient(SteadyClient):
-    """Makes a TLS handshake for each write, and verifies the server with ``context``."""
-
-    def __init__(self, load, context):
-        self._context = context
-        super().__init__(load)
-
-    async def _write(self):
-        load = self._load
-        calls = HttpCalls(load.calls[0], load.success)
-        reader, writer = await asyncio.open_connection(load.host, load.port, ssl=self._context)
-        try:
-            writer.write(calls.call())
-            while data := await reader.read(RECEIVE_BYTES):
-                if outcome := calls.feed(data):
-                    return "" if outcome[0] else outcome[1] or "an empty answer"
-        finally:
-            writer.transport.abort()  # Closing would wait for a dead server's goodbye.
-        return "closed without an answer"
-
-
 def steady_client(zone, name):
     arguments = (zone.session(), f'NAME="{name}"', onezones.DOCUMENT_TYPE)
     body = xmlrpc.client.dumps(arguments, "one.document.allocate").encode()
     call = http_request(onezones.API_PORT, "POST", "/RPC2", body, "text/xml")
     success = b"<boolean>1</boolean>"
     load = Load(onezones.API_PORT, (call,), success, host=floating.address(zone))
-    return SteadyHttpsClient(load, trust.context(floating.url(zone)))
+    return SteadyClient(load, trust.context(floating.url(zone)))
 
 
 def wait_for_write(client, since):
