@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from lab.processes import wait_until
+
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -63,9 +65,15 @@ def adapted(text: str, shell: dict[str, str], folder: Path) -> str:
     return "".join(line for line in text.splitlines(keepends=True) if "s3://" not in line)
 
 
+def is_healthy(shell: dict[str, str]) -> bool:
+    done = subprocess.run(["onezone", "check"], env=shell, capture_output=True, check=False)
+    return done.returncode == 0
+
+
 @pytest.mark.parametrize("page", PAGES)
 def test_commands_of_a_page_run(page: str, shell: dict[str, str], tmp_path: Path):
     (tmp_path / "backup").mkdir()
+    wait_until(lambda: is_healthy(shell), "healthy after the previous page")
     script = adapted("".join(PAGES[page]), shell, tmp_path)
     done = subprocess.run(
         ["bash", "-euxo", "pipefail", "-c", script],
