@@ -1,4 +1,4 @@
-# A zone that joins a federation. Its master has "federation: {}" and the same profile in its spec.
+# A zone that joins a federation. Its master has "federation: {}" in its spec.
 # The Secret has the keys token, from "onezone federation invite NAME" in the master, and one_auth, as in the master.
 apiVersion: onezone.dev/v1alpha1
 kind: OneZone
