@@ -20,6 +20,14 @@ from proof.endurance.zone import FIRST, NAMES, SECOND, THIRD, InstalledZone, wai
 
 _HTTPS, _CREDENTIALS, _SEALING = "HTTPS", "protected credentials", "sealed backups"
 _PROTECTIONS = {_HTTPS, _CREDENTIALS, _SEALING}
+_ASK_WITHOUT_TLS = """
+import http.client, sys
+connection = http.client.HTTPConnection(sys.argv[1], int(sys.argv[2]), timeout=30)
+connection.request("POST", "/RPC2", "")
+print(connection.getresponse().read())
+"""
+"""For the hypervisor, since a server's own machine may always use plain HTTP."""
+
 _NEED_A_PERSON = ("recovery_key", "no_backups")
 """The problems that the upgrade leaves until ``create_recovery_key``."""
 
@@ -40,16 +48,17 @@ class Administrator:
         backups: how many were taken.
     """
 
-    def __init__(self, zone: InstalledZone, directory: Path) -> None:
+    def __init__(self, zone: InstalledZone, lab: Lab, directory: Path) -> None:
         self._zone = zone
+        self._lab = lab
         self._key = directory / "recovery.key"
         self._backup = directory / "zone.bck"
         self.restored: Restore | None = None
         self.backups = 0
 
-    async def add_hypervisor(self, lab: Lab) -> Cloud:
+    async def add_hypervisor(self) -> Cloud:
         """Let the zone and the lab's host trust each other, and register that host."""
-        zone = self._zone
+        zone, lab = self._zone, self._lab
         lab.authorize((zone.installations[FIRST].var / ".ssh" / PUBLIC_KEY).read_text())
         await zone.command(FIRST, "onehost", "trust", lab.hosts[0].address, "--confirm")
         cloud = Cloud(zone.local.client(zone.endpoints()[FIRST]), lab)
@@ -86,9 +95,11 @@ class Administrator:
         """Return those of ``_PROTECTIONS`` that are in force. This replaces the latest backup."""
         await self._take_backup()
         statuses = (await self._zone.statuses()).values()
-        shown = await self._zone.command(FIRST, "onezone", "show", 0)
+        port = self._zone.local.servers[FIRST].config.port
+        ask = ("python3", "-c", _ASK_WITHOUT_TLS, self._lab.address(1), str(port))
+        answer = await asyncio.to_thread(self._lab.hosts[0].run, *ask)
         in_force = {
-            _HTTPS: "http://" not in shown,
+            _HTTPS: "only HTTPS" in answer,
             _CREDENTIALS: all(it and it["credentials"] == "protected" for it in statuses),
             _SEALING: is_sealed(self._backup),
         }

@@ -20,7 +20,7 @@ from pathlib import Path
 from lab import history
 from lab.cloudlab.contact import in_touch, start_lax_guests
 from lab.cloudlab.servers import Servers
-from lab.hostlab.lab import Lab, temporary
+from lab.hostlab.lab import Lab, removed_afterwards
 from lab.processes import BenchmarkError
 from lab.zonelab.cables import Cables
 from proof.chaos.clients import Caller
@@ -73,7 +73,8 @@ class Run:
         self._seed = seed
         self._began = time.monotonic()
         self._zone = InstalledZone(directory / "zone", cables)
-        self._administrator = Administrator(self._zone, directory)
+        self._lab = Lab(directory / "lab")
+        self._administrator = Administrator(self._zone, self._lab, directory)
         self._records = Records()
         self._tenants: list[Tenant] = []
         self._faults = 0
@@ -87,10 +88,11 @@ class Run:
         """Create the zone, run to the end or to a fatal error, stop the zone, and judge it."""
         try:
             async with AsyncExitStack() as stack:
-                lab = stack.enter_context(temporary(self._directory / "lab", 1))
+                stack.enter_context(removed_afterwards(self._lab.folder))
+                await asyncio.to_thread(self._lab.up, 1)
                 stack.push_async_callback(self._zone.close)
                 await stack.enter_async_context(asyncio.timeout(self._seconds + _OVERTIME_SECONDS))
-                await self._live(stack, lab)
+                await self._live(stack)
         except Exception:  # noqa: BLE001 (what was recorded so far is still judged)
             self.wrong.append(f"the run ended early: {traceback.format_exc()}")
         finally:
@@ -117,7 +119,7 @@ class Run:
             f" {len(self.wrong)} violations."
         )
 
-    async def _live(self, stack: AsyncExitStack, lab: Lab) -> None:
+    async def _live(self, stack: AsyncExitStack) -> None:
         """Create the zone, its tenants and guests, and go through all phases and checks."""
         zone = self._zone
         history.extract(history.RELEASES[FORMER_RELEASE], self._directory, "oned/src")
@@ -132,7 +134,7 @@ class Run:
         ]
         users = [sampling.USER, *(tenant.name for tenant in self._tenants)]
         await asyncio.to_thread(create_cloud, zone, users)
-        cloud = await self._administrator.add_hypervisor(lab)
+        cloud = await self._administrator.add_hypervisor()
         guests = await asyncio.to_thread(start_lax_guests, cloud)
         await asyncio.to_thread(stack.enter_context, in_touch(guests, _PING_PAUSE_SECONDS))
         nemesis = Nemesis(zone, [*_SHARED_FAULTS, *_STEADY_FAULTS], self._seed, self._say)
