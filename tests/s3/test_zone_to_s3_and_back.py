@@ -83,7 +83,7 @@ def test_a_zone_goes_into_a_bucket_and_comes_back(s3, tmp_path):
             own = server.environment(
                 auth_file=inside.auth_file, zone_endpoint=server.endpoint, bootstrap=""
             )
-            asked = {"ONED_FOUNDING": json.dumps(request)} | s3.environment()
+            asked = {"ONED_REBUILD": json.dumps(request)} | s3.environment()
             said = onedb("prepare", "--config", server.config.path, environment=own | asked)
             assert ("from the backup" in said) == (name == follower["name"])
         inside.start(follower["name"])

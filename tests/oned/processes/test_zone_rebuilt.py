@@ -41,7 +41,7 @@ def prepare(zone: LocalZone, name: str, request: dict | None, *options: str) -> 
         auth_file=zone.directory / "one_auth", zone_endpoint=server.endpoint, bootstrap=""
     )
     if request is not None:
-        environment["ONED_FOUNDING"] = json.dumps(request)
+        environment["ONED_REBUILD"] = json.dumps(request)
     done = subprocess.run(
         [
             *(sys.executable, "-c", "from oned.cli.server.onedb import main; main()", "prepare"),
