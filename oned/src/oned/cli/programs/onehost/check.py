@@ -29,8 +29,9 @@ _LISTS = ("FINDING", "SKIPPED/TEXT", "NOTES/TEXT")
 def check(session: Session, hostid: str, form: str | None) -> None:
     """Check a host or a storage host now, and list what will not work, with the fixes.
 
-    It changes nothing on the host. What could not be checked goes to standard error, as do the
-    features that the host lacks. The exit code is 0 if there is no finding.
+    It repairs nothing, except that it removes storage hosts' SSH keys from a hypervisor. What could
+    not be checked goes to standard error, as do the features that the host lacks. The exit code is
+    0 if there is no finding.
     """
     report = _ask(session, hostid)
     findings = report.findall("FINDINGS/FINDING")
