@@ -1,4 +1,5 @@
-# Every group joins the VDC default, which starts with all networks. Without them, each network is private.
+# Every group joins the VDC default, which starts with all networks. This one lists none, so a group
+# can use only the networks that it is given.
 apiVersion: onezone.dev/v1alpha1
 kind: OneVDC
 metadata:
