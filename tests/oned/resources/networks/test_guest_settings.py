@@ -62,6 +62,25 @@ def zone():
         yield made
 
 
+def test_a_router_does_not_become_its_own_gateway(zone):
+    zone.network("NAME=inside VN_MAD=bridge AR=[TYPE=IP4, IP=10.0.0.1, SIZE=9]")
+    router = zone.admin("vrouter.allocate", parse("NAME=r NIC=[NETWORK_ID=1, FLOATING_IP=YES]"))
+    appliance = parse("NAME=t VROUTER=YES CPU=1 MEMORY=64 CONTEXT=[NETWORK=YES]")
+    zone.admin(
+        "vrouter.instantiate",
+        router,
+        1,
+        zone.admin("template.allocate", appliance),
+        "",
+        True,
+        parse(""),
+    )
+    zone.settle("GATEWAY=10.0.0.1 DNS=10.0.0.53")
+    assert zone.context("VROUTER_IP", "GATEWAY", "DNS") == ["10.0.0.1", "", "10.0.0.53"]
+    zone.settle("GATEWAY=10.0.0.254")
+    assert zone.context("GATEWAY") == ["10.0.0.254"]
+
+
 @pytest.mark.parametrize("link", ["", "MTU=1400"])
 def test_every_setting_is_changed_and_removed_at_the_next_boot(zone, link):
     assert set(SETTINGS) == set(guest_settings.KEYS)

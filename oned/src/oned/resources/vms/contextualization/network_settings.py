@@ -19,6 +19,8 @@ from oned.resources.vms.network.nic_settings import INHERITED
 from oned.template import Vector, types
 
 _DEVICES = ("NIC", "NIC_ALIAS", "PCI")
+_GATEWAYS = ("GATEWAY", "GATEWAY6")
+_FLOATING = ("VROUTER_IP", "VROUTER_IP6", "VROUTER_IP6_GLOBAL", "VROUTER_IP6_ULA")
 
 
 def before_boot(call: Call, vm: Vm) -> None:
@@ -68,6 +70,9 @@ def follow(call: Call, vm: Vm, network: Network) -> bool:
             if key in marked
             or (key not in nic and old.get(names[key], "") in ("", offered.get(key)))
         }
+        for key in _GATEWAYS:  # A router that became its own gateway would lose its way out.
+            if settings.get(key) in {nic[it] for it in _FLOATING if it in nic}:
+                del settings[key]
         for key, value in (settings | checks.given({"VLAN_ID": nic.get("VLAN_ID", "")})).items():
             if old and old.get(names[key], "") != value:
                 variables[names[key]] = value
