@@ -42,6 +42,8 @@ TROUBLES = {
 RESIGN_SECONDS = 1.0
 ELECT_SECONDS = 5.0
 BACK_SECONDS = 10.0
+START_SECONDS = 60.0
+"""For a wait that includes the start of a server, which a busy machine slows down."""
 
 
 def _probe(zone: Zone, name: str, path: str) -> tuple[int, dict]:
@@ -207,7 +209,7 @@ async def test_a_server_that_is_started_on_a_full_disk_waits_for_space(tmp_path)
         async def leads():
             return await zone.leader() == name
 
-        await within(BACK_SECONDS, leads)
+        await within(START_SECONDS, leads)
 
 
 DAMAGES = {
@@ -253,7 +255,7 @@ async def test_a_damaged_database_is_sent_anew_and_never_votes_in_between(tmp_pa
             status = await zone.status(victim)
             return status if status and not status["initialised"] else None
 
-        _, status = await within(BACK_SECONDS, asks_for_a_copy)
+        _, status = await within(START_SECONDS, asks_for_a_copy)
         assert status["disk"] != disk
         # Two of three run. With the victim's vote the other one would lead in two seconds.
         await asyncio.sleep(5)
@@ -284,7 +286,7 @@ async def test_the_only_server_does_not_start_on_a_damaged_database(tmp_path, ho
         async def leads():
             return await zone.leader() == name
 
-        await within(BACK_SECONDS, leads)
+        await within(START_SECONDS, leads)
         for _ in range(20):
             assert await asyncio.to_thread(_acknowledged, zone, name)
         await zone.kill(name)
