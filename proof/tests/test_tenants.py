@@ -45,7 +45,7 @@ def test_a_wrong_number_is_noticed(run: tuple[Workload, Census], noun: str, path
 
 
 def test_a_list_that_shows_too_much_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(access, "visible", lambda *_, **__: access.Condition())
+    monkeypatch.setattr(access, "grounds", lambda *_, **__: [])
     with pytest.raises(Violation, match="saw"):
         zones.simulated(seed=1, rounds=0)
 
