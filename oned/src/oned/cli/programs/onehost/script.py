@@ -372,7 +372,7 @@ elif ! filters_bridges && [ -d /proc/sys/net/bridge ]; then
     note 'net.bridge.bridge-nf-call-iptables and -ip6tables stay off. Security groups need them'
 elif ! filters_bridges && may_drop_forwarded; then
     note 'with {BRIDGE_MODULE}, the firewall might cut off guests, so it is not loaded.' \\
-        'If a network has security groups, onehost check says what to do'
+        'Filtered networks need it: onehost check says what to do'
 elif change 'load {BRIDGE_MODULE} for security groups, also at boot'; then
     if filters_bridges || modprobe {BRIDGE_MODULE}; then
         mkdir -p /etc/modules-load.d
