@@ -24,7 +24,7 @@ _ASK_WITHOUT_TLS = """
 import http.client, sys
 connection = http.client.HTTPConnection(sys.argv[1], int(sys.argv[2]), timeout=30)
 connection.request("POST", "/RPC2", "")
-print(connection.getresponse().read())
+print(connection.getresponse().reason)
 """
 """For the hypervisor, since a server's own machine may always use plain HTTP."""
 
