@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import tomllib
 from pathlib import Path
 
 from lab.processes import BenchmarkError
@@ -16,7 +17,9 @@ RELEASES = {
     "0.6": "ed14b612",
     "0.7": "3b49096d",
 }
-LAST_RELEASE = [*RELEASES][-1]
+_VERSION = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+LAST_RELEASE = [it for it in RELEASES if not _VERSION.startswith(f"{it}.")][-1]
+"""The release that this checkout upgrades from, and is compared with: never its own version."""
 
 
 class UnknownCommit(BenchmarkError):

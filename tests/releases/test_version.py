@@ -84,6 +84,10 @@ def test_the_operator_knows_this_release():
     assert ZONE_LEVELS[version.major, version.minor] == LATEST
 
 
+def test_tests_upgrade_from_the_release_that_the_operator_supports():
+    assert tuple(map(int, history.LAST_RELEASE.split("."))) == min(ZONE_LEVELS)
+
+
 @pytest.fixture(scope="module")
 def wheel_of(tmp_path_factory):
     """Return the path of a project's wheel, which is built once."""

@@ -64,8 +64,8 @@ def recorded(level: int) -> Formats:
 
 
 def last_released() -> int:
-    """Return the zone level of the last release."""
-    major, minor = map(int, history.LAST_RELEASE.split("."))
+    """Return the zone level of the newest release, which may be this checkout's own."""
+    major, minor = map(int, [*history.RELEASES][-1].split("."))
     return ZONE_LEVELS[major, minor]
 
 
