@@ -24,18 +24,25 @@ from tools.releases.frozen import answers, zones
 from tools.releases.xml_elements import POOLS, SESSION
 
 HOUR = 3600
-BILLS, RECORDS = "vmpool.showback", "vmpool.accounting"
+BILLS, TOTALS, RECORDS = "vmpool.showback", "vmpool.showbacktotals", "vmpool.accounting"
 NOTE = TemplateArgument.parse("NOTE=edited")
+FROZEN = zones.releases("plain.bck")
 
 
-@pytest.fixture(scope="module")
-def recorded():
-    return zones.recorded(LAST_RELEASE)
+@pytest.fixture(params=FROZEN[FROZEN.index(LAST_RELEASE) :])
+def release(request):
+    """The last release, and this checkout's own once that is frozen."""
+    return request.param
 
 
 @pytest.fixture
-def zone(recorded):
-    made = restored(LAST_RELEASE)
+def recorded(release):
+    return zones.recorded(release)
+
+
+@pytest.fixture
+def zone(release, recorded):
+    made = restored(release)
     made.now = recorded["time"]
     return made
 
@@ -67,9 +74,9 @@ def upgrade(zone) -> Iterator[None]:
 
 
 def amounts(xml, month) -> dict[tuple[str, ...], Decimal]:
-    """Return the amounts of a month's bills by VM, owner and element."""
+    """Return the amounts of a month's bills by object, owner and element."""
     return {
-        (bill.findtext("VMID"), bill.findtext("UID"), tag): Decimal(bill.findtext(tag, "0"))
+        (answers.billed(bill), bill.findtext("UID"), tag): Decimal(bill.findtext(tag, "0"))
         for bill in etree.fromstring(xml).xpath(f"SHOWBACK[MONTH = {month % 12 + 1}]")
         for tag in AMOUNTS
     }
@@ -79,14 +86,19 @@ def test_a_past_month_keeps_its_bills_and_records_at_each_step(zone, recorded):
     month = months.month_at(zone.now)
     zone.now = months.start_of(month + 1) + HOUR
     assert not changed_records(zone, recorded)
-    then, held = then_and_now(zone, recorded, BILLS)
+    closed = recorded.get("closed_bills", recorded)  # Up to 0.7, only a calculation changed them.
+    then, held = then_and_now(zone, closed, BILLS)
     assert held == then
     assert any(amounts(then, month).values())
     for _ in upgrade(zone):
-        assert amounts(then_and_now(zone, recorded, BILLS)[1], month) == amounts(then, month)
+        assert amounts(then_and_now(zone, closed, BILLS)[1], month) == amounts(then, month)
         assert not changed_records(zone, recorded)
+    for _, method, arguments, xml in closed["answers"]:
+        if method == TOTALS:
+            assert "".join(LongStream(zone(ONEADMIN, f"one.{method}", *arguments))) == xml
 
 
+@pytest.mark.parametrize("release", ["0.7"])
 def test_the_current_month_goes_on_from_its_calculation(zone, recorded):
     zone.now += HOUR
     month = months.month_at(zone.now)

@@ -10,7 +10,7 @@ from lxml import etree
 from oned.storage.tables import REPLICATED
 from tests.releases import thawed
 from tests.releases.thawed import each_release, eventually
-from tools.releases.frozen import zones
+from tools.releases.frozen import answers, zones
 from tools.releases.frozen.answers import Client
 from tools.releases.xml_elements import SESSION
 
@@ -51,6 +51,19 @@ def changed_by_a_restore(release):
             yield rf"(image.info \[|/IMAGE\[){image}\b"
 
 
+def wait_until_jobs_go_on(client, recorded):
+    """Wait until each job has begun its backup again, which follows the comparison of the hosts."""
+    jobs = [answer for answer in recorded if answer[1] == "backupjob.info"]
+    eventually(
+        lambda: [
+            loss
+            for *call, xml in jobs
+            for loss in answers.losses(xml, client.ask(*call))
+            if "/BACKING_UP_VMS" in loss
+        ]
+    )
+
+
 def finish_held_orders(client, release):
     """Retry the operations that a restored zone holds back, since no record vouches for them.
 
@@ -75,6 +88,7 @@ def test_in_place(release, tmp_path):
     with zone.running(), zone.client(Client) as client:
         thawed.wait_until_converted(client)
         thawed.assert_answers(client, release, zones.recorded(release)["answers"])
+        thawed.assert_receipts(zone, release)
         zone.hold.unlink()
         eventually(lambda: thawed.unfinished(client, release))
         thawed.assert_sound(zone)
@@ -104,7 +118,9 @@ def test_after_a_restore(release, source, tmp_path):
     with zone.running(FIRST), zone.client(Client) as client:
         thawed.wait_until_converted(client)
         recorded = zones.recorded(release)["answers"]
+        wait_until_jobs_go_on(client, recorded)
         thawed.assert_answers(client, release, recorded, *changed_by_a_restore(release))
+        thawed.assert_receipts(zone, release)
         zone.hold.unlink()
         finish_held_orders(client, release)
         thawed.assert_sound(zone)

@@ -17,6 +17,9 @@ MEASURED = (
 )
 """These follow the hosts' reports."""
 
+GROWING = r"/(SHOWBACK|TOTAL)\b\S*/(\w+_COST|R?HOURS): '[\d.]+' is now '[\d.]+'$"
+"""The current month's bills go on. test_frozen_objects.py checks their amounts."""
+
 CHANGED = {
     "0.1": [
         # Secrets are stored encrypted, and are shown so unless the call asks to decrypt them.
@@ -35,8 +38,6 @@ CHANGED = {
         r"^alice:\w{6} user.info .*/LOGIN_TOKEN\S*/TOKEN: '(\w{7})\w+' is now '\1\*+'",
     ],
     "0.7": [
-        # The current month's bills go on from their calculation: see test_frozen_objects.py.
-        r"/SHOWBACK\S*/(\w+_COST|R?HOURS): '[\d.]+' is now '[\d.]+'$",
         # ``assert_safe_defaults`` checks what takes the place of each of these.
         # Backup settings that nobody has chosen, or that a job has copied into its VM, are removed.
         r"/VM\S*/BACKUPS/BACKUP_CONFIG/(BACKUP_VOLATILE: 'NO' is now 'YES'|KEEP_LAST: .* None)$",
@@ -58,7 +59,8 @@ def each_release(file):
 def clock(release, tmp_path):
     """Return the variables for processes that live in a release's time."""
     (folder := tmp_path / "clock").mkdir()
-    return zones.clock_of(release, folder) or pytest.skip("needs a C compiler")
+    frozen_at = zones.recorded(release)["time"]
+    return zones.clock_at(frozen_at, folder) or pytest.skip("needs a C compiler")
 
 
 def unpack(release, name, tmp_path):
@@ -107,12 +109,20 @@ def assert_answers(client, release, recorded, *excused):
         for session, method, arguments, xml in recorded
         for loss in answers.losses(xml, client.ask(session, method, arguments))
     ]
-    allowed = (*MEASURED, *intended, *excused)
+    allowed = (*MEASURED, GROWING, *intended, *excused)
     lines = [line for line in lines if not any(re.search(each, line) for each in allowed)]
     of_each_kind = {re.sub(r"\d+|'.*", "", line.partition(" /")[2]): line for line in lines}
     if lines:
         pytest.fail("\n".join((f"{len(lines)} differences, such as", *of_each_kind.values())))
-    assert_safe_defaults(client, recorded)
+    if names.index(release) <= names.index("0.7"):  # Later zones began at level 9.
+        assert_safe_defaults(client, recorded)
+
+
+def assert_receipts(zone, release):
+    """Assert that each call with an idempotency key gets its recorded answer again."""
+    for key, method, arguments, answer in zones.recorded(release).get("receipts", ()):
+        with zone.client(answers.Client, key=key) as client:
+            assert client.call(method, *arguments) == answer
 
 
 def assert_safe_defaults(client, recorded):

@@ -62,9 +62,11 @@ _OTHER_READS: dict[str, tuple[object, ...]] = {
 _BUSY = {
     "vm": "VM[STATE=3 and LCM_STATE!=3]",
     "image": "IMAGE[STATE=4]",
-    "host": "HOST[STATE=0]",
+    "host": "HOST[STATE=0 or TEMPLATE/MAINTENANCE_STATE='EMPTYING']",
     "datastore": "DATASTORE[DS_MAD='dummy' and TOTAL_MB=0]",
     "marketapp": "MARKETPLACEAPP[STATE=2]",
+    "backupjob": "BACKUPJOB[OUTDATED_VMS/ID or BACKING_UP_VMS/ID or NEXT_VM]",
+    "vrouter": "VROUTER/GATEWAY[STATE!='RUNNING' or HOSTS/HOST/ROLE='STARTING']",
 }
 
 

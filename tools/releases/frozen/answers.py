@@ -15,11 +15,13 @@ type Answer = tuple[str, str, list[Any], str | None]
 
 _ALL = (-2, -1, -1)
 _OTHER_READS: dict[str, tuple[object, ...]] = {
-    **dict.fromkeys(("acl.info", "groupquota.info", "userquota.info"), ()),
+    **dict.fromkeys(("acl.info", "groupquota.info", "hook.scripts", "userquota.info"), ()),
+    **dict.fromkeys(("zone.certificate", "zone.receivers"), (0,)),
     "hooklog.info": (-1, -1, -1, 0),
     "vmpool.accounting": _ALL,
     "vmpool.infoextended": (*_ALL, -2),
     "vmpool.showback": (-2, -1, -1, -1, -1),
+    "vmpool.showbacktotals": ("user", -2, -1, -1, -1, -1),
 }
 _TENANTS_READS: list[tuple[str, tuple[object, ...]]] = [
     ("user.info", (-1,)),
@@ -34,8 +36,9 @@ _OUTCOMES = {
     ),
     "image": "STATE[../TYPE != 6]",
     "marketapp": "STATE",
-    "backupjob": "UPDATED_VMS/ID",
+    "backupjob": "UPDATED_VMS/ID | ERROR_VMS[../TEMPLATE/BACKUP_VMS = 'ALL']/ID",
     "vn": "USED_LEASES",
+    "vrouter": "GATEWAY/STATE | GATEWAY/HOSTS/HOST/ROLE | GATEWAY/FORWARDS/FORWARD/ID",
     "host": "HOST_SHARE/*[self::MEM_USAGE or self::RUNNING_VMS]",
     "user": "VM_QUOTA/VM/*[self::VMS_USED or self::MEMORY_USED or self::RUNNING_VMS_USED]",
 }
@@ -67,6 +70,13 @@ class Client(xml_elements.Zone):
         known = {name for who, name, _, xml in answers if who == SESSION and xml is not None}
         return [answer for answer in answers if answer[1] in known]
 
+    def bills(self, month: int, year: int) -> list[Answer]:
+        """Read all bills up to a month, and their totals."""
+        period: list[Any] = [-2, -1, -1, month, year]
+        reads = [("vmpool.showback", period)]
+        reads += [("vmpool.showbacktotals", [by, *period]) for by in ("user", "group")]
+        return [(SESSION, name, what, self.call(name, *what)) for name, what in reads]
+
     def outcomes(self) -> dict[str, list[str]]:
         """Return what operations change: states, devices, snapshots, leases and usage."""
         found = {}
@@ -91,11 +101,16 @@ def losses(recorded: str | None, present: str | None) -> Iterator[str]:
             yield f"{path}: {text!r} is now {texts.get(path)!r}"
 
 
+def billed(bill: Any) -> str:
+    """Return what a bill is for: the ID of a VM, or else a type and an ID, as in ``IMAGE3``."""
+    return f"{bill.findtext('TYPE', '')}{bill.findtext('ID') or bill.findtext('VMID')}"
+
+
 def _leaves(element: Any, path: str = "") -> Iterator[tuple[str, str]]:
     """Yield the path and text of an element and its descendants.
 
     A path tells namesakes apart by their ID, as in ``VM[7]``, or else by their place: ``NIC#1``.
-    A bill has the IDs of its VM and its owner: ``SHOWBACK[7:2]``.
+    A bill has its object and the ID of its owner: ``SHOWBACK[7:2]``.
     """
     path = path or f"/{element.tag}"
     yield path, (element.text or "").strip()
@@ -103,7 +118,7 @@ def _leaves(element: Any, path: str = "") -> Iterator[tuple[str, str]]:
     for child in element:
         oid = child.findtext("ID") or child.findtext("OID")
         if child.tag == "SHOWBACK":
-            oid = f"{child.findtext('VMID')}:{child.findtext('UID')}"
+            oid = f"{billed(child)}:{child.findtext('UID')}"
         name = f"{child.tag}[{oid}]" if oid else child.tag
         yield from _leaves(child, f"{path}/{name}#{seen[name]}".removesuffix("#0"))
         seen[name] += 1

@@ -15,14 +15,23 @@ _POLL_SECONDS = 0.1
 
 
 def _hold_orders(dummy: Any, hold: Path) -> None:
-    run = dummy.DummyConnection.run
+    """Hold all orders, and the query that changes a host's gateways."""
+    run, ask = dummy.DummyConnection.run, dummy.DummyConnection.ask
 
-    async def held(*arguments: Any) -> Any:
+    async def wait() -> None:
         while hold.exists():  # noqa: ASYNC110, ASYNC240 - another process removes it
             await asyncio.sleep(_POLL_SECONDS)
+
+    async def held_run(*arguments: Any) -> Any:
+        await wait()
         return await run(*arguments)
 
-    dummy.DummyConnection.run = held
+    async def held_ask(connection: Any, query: Any) -> Any:
+        if query["query"] == "gateways":
+            await wait()
+        return await ask(connection, query)
+
+    dummy.DummyConnection.run, dummy.DummyConnection.ask = held_run, held_ask
 
 
 def _stand_in(dummy: Any, home: Path) -> None:

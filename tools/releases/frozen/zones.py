@@ -141,9 +141,13 @@ class Zone:
         raise processes.BenchmarkError(f"no leader in {self.directory}")
 
     @contextmanager
-    def client[C: xml_elements.Zone](self, kind: type[C], name: str = "") -> Iterator[C]:
-        """Connect to a server, by default the leader."""
-        with xmlrpc.client.ServerProxy(self.servers[name or self.leader()]["endpoint"]) as proxy:
+    def client[C: xml_elements.Zone](
+        self, kind: type[C], name: str = "", *, key: str = ""
+    ) -> Iterator[C]:
+        """Connect to a server, by default the leader. All calls have the idempotency ``key``."""
+        endpoint = self.servers[name or self.leader()]["endpoint"]
+        headers = [("Idempotency-Key", key)] if key else []
+        with xmlrpc.client.ServerProxy(endpoint, headers=headers) as proxy:
             yield kind(proxy)
 
 
@@ -190,13 +194,13 @@ def unpack(file: Path, directory: Path) -> Path:
     return directory
 
 
-def clock_of(release: str, folder: Path) -> dict[str, str] | None:
-    """Return variables with which a process sees the time at which a release was frozen.
+def clock_at(moment: int, folder: Path) -> dict[str, str] | None:
+    """Return variables with which a process sees a clock that shows this Unix time now.
 
     Return None if there is no C compiler for the library that does this, which goes to ``folder``.
     """
     if (library := trouble.build(folder)) is None:
         return None
     machine = trouble.Machine(folder, library)
-    machine.suffer(trouble.Trouble(ahead_seconds=recorded(release)["time"] - int(time.time())))
+    machine.suffer(trouble.Trouble(ahead_seconds=moment - int(time.time())))
     return machine.environment | {"CHAOS_WRONG_TLS_DATE": "1"}
