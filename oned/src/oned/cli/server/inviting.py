@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from oned.base.constants import CA_PORT
 from oned.base.errors import JoinError
+from oned.cli.polling import poll
 from oned.cli.server import units
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
@@ -28,6 +29,8 @@ from oned.server.sealing.layout import Layout
 from oned.storage.sealed.keys import RecoveryKey
 
 USUAL_SERVERS = 3
+_START_SECONDS = 30.0
+_POLL_SECONDS = 0.1
 
 
 def invite(path: Path, seats: int | None, valid_for: str | None, recovery_key: Path | None) -> None:
@@ -52,7 +55,7 @@ def invite(path: Path, seats: int | None, valid_for: str | None, recovery_key: P
     _require_authority(machine)
     if reason := why_not_issuing(pki.load_authority(machine.folders["ca"])):
         raise JoinError(reason)
-    if not (units.adopt(machine.config.path) and units.systemctl("start", units.CA_UNIT)):
+    if not (units.adopt(machine.config.path) and _start_authority(own_host(machine))):
         echo("Machines can join while 'oned pki serve' runs here.")
     seats = seats or max(USUAL_SERVERS - len(members.members), 1)
     invitation = OpenInvitations(machine.folders["ca"]).create(seats, seconds, time.time())
@@ -92,6 +95,13 @@ def _load(path: Path) -> Layout:
     """Load this server's settings, after checking for root's rights."""
     joining.require_writable(path, "invite")
     return Layout(*settings(path))
+
+
+def _start_authority(host: str) -> bool:
+    """Start the CA's unit, and return True once it listens. systemd does not wait for that."""
+    return units.systemctl("start", units.CA_UNIT) and poll(
+        lambda: not list(checks.of_reach(host, [CA_PORT])), _START_SECONDS, _POLL_SECONDS
+    )
 
 
 def _has_authority(machine: Layout) -> bool:
