@@ -12,10 +12,9 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from oned.base import textfiles
-from oned.base.constants import CA_PORT, RPC_PORT
+from oned.base.constants import RPC_PORT
 from oned.base.errors import JoinError
 from oned.cli.client import Client, ClientError
-from oned.cli.polling import attempts
 from oned.cli.server import inviting, steps, units
 from oned.cli.terminal import echo
 from oned.config import default_text, kinds, load_environment, parse_config
@@ -38,7 +37,6 @@ from oned.server.sealing.layout import Layout
 from oned.storage.sealed.keys import Keyring, RecoveryKey
 
 _ANSWER_SECONDS = 15.0
-_POLL_SECONDS = 0.1
 
 
 def bootstrap(
@@ -246,10 +244,7 @@ def _start(machine: Layout) -> None:
             f"The server runs, but not at the floating IP: {error}. See 'onezone check', and repeat"
             " this command to go on"
         ) from None
-    for _ in attempts(_ANSWER_SECONDS, _POLL_SECONDS):
-        if not list(checks.of_reach(inviting.own_host(machine), [CA_PORT])):
-            return
-    raise JoinError("No machine can join yet: see 'journalctl -u opennebula-ca'")
+    inviting.wait_for_authority(machine)
 
 
 def _summarize(machine: Layout, servers: int, *, has_unit: bool) -> None:

@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from oned.base.constants import CA_PORT
 from oned.base.errors import JoinError
-from oned.cli.polling import poll
+from oned.cli.polling import attempts
 from oned.cli.server import units
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
@@ -55,11 +55,21 @@ def invite(path: Path, seats: int | None, valid_for: str | None, recovery_key: P
     _require_authority(machine)
     if reason := why_not_issuing(pki.load_authority(machine.folders["ca"])):
         raise JoinError(reason)
-    if not (units.adopt(machine.config.path) and _start_authority(own_host(machine))):
+    if units.adopt(machine.config.path) and units.systemctl("start", units.CA_UNIT):
+        wait_for_authority(machine)
+    else:
         echo("Machines can join while 'oned pki serve' runs here.")
     seats = seats or max(USUAL_SERVERS - len(members.members), 1)
     invitation = OpenInvitations(machine.folders["ca"]).create(seats, seconds, time.time())
     echo(instructions(machine, invitation))
+
+
+def wait_for_authority(machine: Layout) -> None:
+    """Wait until the CA that systemd has started here listens. Raise ``JoinError`` otherwise."""
+    for _ in attempts(_START_SECONDS, _POLL_SECONDS):
+        if not list(checks.of_reach(own_host(machine), [CA_PORT])):
+            return
+    raise JoinError("No machine can join yet: see 'journalctl -u opennebula-ca'")
 
 
 def instructions(machine: Layout, invitation: OpenInvitation) -> str:
@@ -95,13 +105,6 @@ def _load(path: Path) -> Layout:
     """Load this server's settings, after checking for root's rights."""
     joining.require_writable(path, "invite")
     return Layout(*settings(path))
-
-
-def _start_authority(host: str) -> bool:
-    """Start the CA's unit, and return True once it listens. systemd does not wait for that."""
-    return units.systemctl("start", units.CA_UNIT) and poll(
-        lambda: not list(checks.of_reach(host, [CA_PORT])), _START_SECONDS, _POLL_SECONDS
-    )
 
 
 def _has_authority(machine: Layout) -> bool:
