@@ -100,6 +100,7 @@ def one_key_at_all_servers(trial: Trial) -> None:
 
 def stale_attempt(trial: Trial) -> None:
     """A frozen leader that wakes up does not pass on a write whose repetition was refused."""
+    _all_answered(trial)  # A call of an earlier scenario might create the missing document.
     leader = trial.leader()
     follower = others(trial, leader)[0]
     last = _send(trial, follower, "allocate", "NAME=last", DOCUMENT_TYPE)
