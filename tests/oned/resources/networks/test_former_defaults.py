@@ -49,6 +49,11 @@ def test_a_network_has_the_former_default_until_the_migration_finds_it_unused(zo
     assert (zone.kept(1), zone.kept(2)) == ("SPOOFING", "")
 
 
+def test_former_defaults_cannot_be_ended_while_the_level_is_held(zone):
+    with pytest.raises(Failure, match=r"FORMER_DEFAULTS.*level is held"):
+        zone.admin("vn.update", 1, parse(END), 1)
+
+
 def test_the_problem_lasts_until_an_update_names_the_attribute(zone):
     def listed():
         body = zone.rows("SELECT body FROM network_pool WHERE oid = 1")[0][0]

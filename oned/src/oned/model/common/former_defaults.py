@@ -113,9 +113,15 @@ def check(call: Call, found: PoolObject, old: Template) -> None:
 
 
 def _check_update(draft: Draft, found: PoolObject) -> None:
-    """Check an updated object's FORMER_DEFAULTS against the stored ones."""
+    """Check an updated object's FORMER_DEFAULTS against the stored ones.
+
+    It cannot be set below ``Level.SAFE_DEFAULTS``, because the migration would overrule it.
+    """
     if ATTRIBUTE in found.template:
-        check(draft.call, found, draft.call.view(type(found), found.oid).template)
+        old = draft.call.view(type(found), found.oid).template
+        if ATTRIBUTE not in old:
+            draft.call.require(Level.SAFE_DEFAULTS, ATTRIBUTE)
+        check(draft.call, found, old)
 
 
 def _migration(model: type[PoolObject]) -> str:
