@@ -28,6 +28,7 @@ from oned.raft.types import (
     Index,
     Member,
     RaftStatus,
+    Reign,
     Role,
     ServerId,
     Term,
@@ -106,6 +107,10 @@ class Database:
     @property
     def term(self) -> Term:
         return self.state.term
+
+    @property
+    def reign(self) -> Reign:
+        return Reign("disk", self.state.term)
 
     @property
     def leader_id(self) -> ServerId:

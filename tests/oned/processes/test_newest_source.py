@@ -159,6 +159,37 @@ def test_a_forced_recovery_without_the_key_takes_the_survivor(archived, tmp_path
     assert documents_after_a_write(archived) == ["new"]
 
 
+def test_a_server_that_leads_in_the_same_term_after_a_restore_allocates_new_ids(tmp_path):
+    site = Site(tmp_path / "zone", "", servers=3)
+
+    def promote(name):
+        site.run("onezone", "server-promote", name)
+        return site.report()["term"]
+
+    def all_vote():
+        members = (site.status(site.listed()[0]) or {}).get("members", ())
+        return has_taken_over(site) and [it["voter"] for it in members] == [True] * 3
+
+    try:
+        site.up()
+        site.run("onedb", "backup", tmp_path / "zone.bck")
+        promote("server-2")
+        former_term = promote("server-1")
+        allocate(site, site.leader(), "undone")
+
+        site.kill(site.listed()[0])
+        site.run("onedb", "restore", tmp_path / "zone.bck", "--keep-servers", "--force")
+        start_first(site)
+        until(all_vote, "all vote again")
+        allocate(site, site.listed()[0], "a", "b")
+        if promote("server-1") != former_term:
+            pytest.skip("an unplanned election has changed the term")
+        allocate(site, site.listed()[1], "c")
+        assert documents(site, site.listed()[1]) == ["a", "b", "c"]
+    finally:
+        site.down()
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root manages the service")
 def test_one_command_takes_three_running_servers_back_in_time(tmp_path, monkeypatch, capsys):
     """``systemctl`` is a stand-in that stops and starts the real first server."""

@@ -23,6 +23,7 @@ from oned.model.audit.records import RECORDS, SENDERS, Record, Sender
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
+from oned.raft.types import Reign
 from oned.transactions import audit
 from oned.transactions.audit_trimming import Trimmer
 
@@ -96,10 +97,10 @@ class Auditor:
         self._audit = services.audit
         self._tasks = Supervisor("work on the audit trail failed unexpectedly")
         self._batch: NoteBatch | None = None
-        self._term = -1
+        self._reign: Reign | None = None
         self._logged = 0
         self._seen: int | None = None
-        self._trimmer: tuple[int, Trimmer] | None = None
+        self._trimmer: tuple[Reign, Trimmer] | None = None
         self._leader.peer_calls.serve(STORE_NOTES, self._store_batch)
         self._leader.peer_calls.serve(STORE_GAPS, self._store_gaps)
 
@@ -130,13 +131,13 @@ class Auditor:
         """
         database = self._database
         if not database.leads() or self._is_standby():
-            self._term = -1
+            self._reign = None
             self._seen = records.last_id(database.reader)
             return
-        if self._term != database.term:
+        if self._reign != database.reign:
             last = self._seen if self._seen is not None else records.last_id(database.reader)
             rows = database.reader.rows(_FIRST_REPEATED, (last, REPEATED_MAX, REPEATED_SECONDS))
-            self._term, self._logged = database.term, int(rows[0][0] or last + 1) - 1
+            self._reign, self._logged = database.reign, int(rows[0][0] or last + 1) - 1
         while rows := database.reader.rows(_AFTER, (self._logged, BATCH_RECORDS)):
             page = list(map(Record._make, rows))
             audit.log([record for record in page if not record.is_note])
@@ -213,14 +214,14 @@ class Auditor:
         this term.
         """
         services = self._services
-        term = self._database.term
+        reign = self._database.reign
         may_write = self._database.leads() and not (services.zone_disabled or services.is_read_only)
         previous = self._trimmer
         self._trimmer = None
-        if may_write and self._term == term and self._logged:
-            trimmer = previous[1] if previous and previous[0] == term else Trimmer(self._changes)
+        if may_write and self._reign == reign and self._logged:
+            trimmer = previous[1] if previous and previous[0] == reign else Trimmer(self._changes)
             await trimmer.trim(self._logged)
-            self._trimmer = term, trimmer
+            self._trimmer = reign, trimmer
 
     def _is_standby(self) -> bool:
         """Return True if the zone is a standby, whose records its primary has already logged."""

@@ -28,7 +28,7 @@ from oned.node.replica import Replica
 from oned.node.steps import Steps
 from oned.node.transport.codec import DigestReply, DigestRequest, DigestVerdict
 from oned.node.transport.links import Link
-from oned.raft.types import NO_SERVER, Index, ServerId
+from oned.raft.types import NO_SERVER, Index, Reign, ServerId
 from oned.raft.writes import Write
 from oned.storage import tables
 from oned.storage.applying import Applied
@@ -115,7 +115,7 @@ class CorruptionCheck:
         self._ranges = 0
         self._ranges_before = len(tables.REPLICATED)
         self._next = self._cost = 0.0
-        self._term = 0
+        self._reign: Reign | None = None
 
     # --- as any server ---------------------------------------------------------------------
 
@@ -246,8 +246,8 @@ class CorruptionCheck:
     def reconcile(self, now: float) -> None:
         """Start the next comparison if it is due. Called while this server leads."""
         core = self._replica.core
-        if core.term != self._term:
-            self._term, self._next = core.term, max(self._next, now + SETTLE_SECONDS)
+        if (reign := self._replica.reign) != self._reign:
+            self._reign, self._next = reign, max(self._next, now + SETTLE_SECONDS)
         is_wanted = self._pass_seconds > 0 and len(core.voters) > 1
         if is_wanted and now >= self._next and not self._is_comparing:
             self._is_comparing = True

@@ -16,7 +16,11 @@ class Elections:
 
     def note(self, term: Term, leader: ServerId, now: float, *, is_own: bool) -> None:
         """Record the leader of a new term. ``is_own`` means that this server is that leader."""
-        if leader != NO_SERVER and (not self._seen or self._seen[-1][0] != term):
+        if leader == NO_SERVER:
+            return
+        if self._seen and term < self._seen[-1][0]:  # The zone was restored from a backup.
+            self._seen.clear()
+        if not self._seen or self._seen[-1][0] != term:
             self._seen.append((term, leader, now, is_own or bool(self._seen)))
             self.has_followed |= not is_own
 

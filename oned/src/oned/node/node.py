@@ -53,7 +53,16 @@ from oned.node.steps import Steps
 from oned.node.transport.peers import PeerEvents, Peers
 from oned.raft.errors import NotLeading
 from oned.raft.machine import Raft
-from oned.raft.types import NO_SERVER, Configuration, Follower, RaftStatus, Role, ServerId, Term
+from oned.raft.types import (
+    NO_SERVER,
+    Configuration,
+    Follower,
+    RaftStatus,
+    Reign,
+    Role,
+    ServerId,
+    Term,
+)
 from oned.raft.writes import Write
 from oned.storage.applying import Applied
 from oned.storage.export import Export
@@ -393,6 +402,10 @@ class Node:
     @property
     def term(self) -> Term:
         return self._replica.core.term
+
+    @property
+    def reign(self) -> Reign:
+        return self._replica.reign
 
     @property
     def leader_id(self) -> ServerId:

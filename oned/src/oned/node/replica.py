@@ -4,7 +4,7 @@ from oned.node.runtime import Runtime
 from oned.node.settings import Settings
 from oned.raft.log import Log
 from oned.raft.machine import Raft
-from oned.raft.types import NO_SERVER
+from oned.raft.types import NO_SERVER, Reign
 from oned.storage.store import Store
 
 
@@ -21,6 +21,10 @@ class Replica:
         self._settings = settings
         self._runtime = runtime
         self.restart()
+
+    @property
+    def reign(self) -> Reign:
+        return Reign(self.store.state.disk, self.core.term)
 
     def restart(self) -> None:
         """Build a new Raft core from the state on disk."""

@@ -13,6 +13,17 @@ Index = NewType("Index", int)
 NO_SERVER = ServerId(-1)
 
 
+class Reign(NamedTuple):
+    """A term as one server knows it. It never repeats, which a term's number can.
+
+    A restored zone continues with the term of its backup. A server that kept running gets a new
+    database, and may then lead in a term in which it has led before.
+    """
+
+    disk: str
+    term: Term
+
+
 class Role(IntEnum):
     """The states of ``one.zone.raftstatus``, with OpenNebula's numbers."""
 

@@ -148,7 +148,7 @@ class Changes:
         self._write_budget = WriteBudget()
         rate = services.config.xmlrpc.bulk_write_rate * 1024
         self._throttle = Throttle(rate, services.sources.now, services.count_rejection)
-        self._ids_valid_in = (Term(-1), 0, membership.ALONE.epoch)
+        self._ids_valid_in: tuple[object, ...] = ()
         self._ids: dict[str, int] = {}
 
     def read[**P, T](
@@ -454,7 +454,7 @@ class Changes:
         if (level_change := database.level_change()) is not None:
             _ = self._pending.touch([zone.row], level_change)
             return zone.row
-        if (current := (term, zone.level, own.epoch)) != self._ids_valid_in:
+        if (current := (database.reign, zone.level, own.epoch)) != self._ids_valid_in:
             # Earlier ids are applied or lost by now. A new level or epoch moves the counters.
             self._ids_valid_in = current
             self._ids = {}

@@ -7,7 +7,7 @@ from typing import Protocol
 
 from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, Reader
-from oned.raft.types import Configuration, Follower, RaftStatus, ServerId, Term
+from oned.raft.types import Configuration, Follower, RaftStatus, Reign, ServerId, Term
 from oned.storage.export import Export
 
 
@@ -47,6 +47,11 @@ class ReplicatedDatabase(Protocol):
 
     @property
     def term(self) -> Term: ...
+
+    @property
+    def reign(self) -> Reign:
+        """The current term, as the key for what this server keeps in memory while it leads."""
+        ...
 
     @property
     def leader_id(self) -> ServerId:

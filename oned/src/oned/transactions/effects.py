@@ -76,8 +76,7 @@ class Effects:
             case JoinFederation():
                 return await self.join(effect)
             case AllowRestart(server, unwell):
-                term = self._database.status().term
-                reason = self._restarts.refusal(server, unwell, term, self._now())
+                reason = self._restarts.refusal(server, unwell, self._database.reign, self._now())
                 if reason:
                     raise transient(
                         f"Server {server} has to wait with its restart: {reason}", Code.ACTION

@@ -6,7 +6,7 @@ server that is already restarting.
 
 from collections.abc import Mapping
 
-from oned.raft.types import ServerId, Term
+from oned.raft.types import Reign, ServerId
 
 AWAY_SECONDS = 30.0
 """A permit expires after this time if its server was never seen to be down."""
@@ -19,25 +19,25 @@ class Restarts:
     """The restart permit that this leader last granted."""
 
     def __init__(self) -> None:
-        self._term: Term | None = None
+        self._reign: Reign | None = None
         self._leading_since = 0.0
         self._holder: ServerId | None = None
         self._granted_at = 0.0
         self._was_down = False
 
     def refusal(
-        self, server: ServerId, unwell: Mapping[ServerId, str], term: Term, now: float
+        self, server: ServerId, unwell: Mapping[ServerId, str], reign: Reign, now: float
     ) -> str:
         """Grant a restart and return "", or return the reason why the server must wait.
 
         Args:
             server: the server that wants to restart.
             unwell: other voters that are unavailable, with the reason for each.
-            term: this leader's term.
+            reign: this leader's term.
             now: monotonic time in seconds.
         """
-        if term != self._term:
-            self._term = term
+        if reign != self._reign:
+            self._reign = reign
             self._leading_since = now
             self._holder = None
         if now < self._leading_since + SETTLE_SECONDS:

@@ -76,7 +76,7 @@ class LongWork:
             Failure: the work has failed.
         """
         # Another leader may have decided such calls in between.
-        key = (key, self._services.database.term) if is_exclusive else key
+        key = (key, self._services.database.reign) if is_exclusive else key
         is_unlocked = is_exclusive and not self._has_lock
         if is_unlocked and self._turns.exclusive.locked():
             raise _NeedsLock(iter(()))

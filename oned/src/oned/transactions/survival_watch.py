@@ -13,6 +13,7 @@ from oned.model.calls.slices import QUERY, Paced, Steps
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import rows
 from oned.model.tables.row_changes import RowChange
+from oned.raft.types import Reign
 from oned.resources.clusters import Cluster
 from oned.resources.reactions.fencing.forecasts import Forecast
 from oned.resources.vms.ha import policy
@@ -40,7 +41,7 @@ class SurvivalWatch:
         self.forecasts: list[Forecast] = []
         self._changes = changes
         self._services = changes.services
-        self._term: int | None = None
+        self._reign: Reign | None = None
         self._version: Hashable = None
         self._stale: set[int] = set()
         self._with_own_policy: set[int] = set()
@@ -55,9 +56,9 @@ class SurvivalWatch:
         services = self._services
         is_active = services.phase is Phase.ACTIVE and not services.zone_disabled
         if not (is_active and services.database.leads()):
-            self._term = self._version = None
+            self._reign = self._version = None
             self.forecasts = []
-        elif self._version != services.forecasts.version or self._term != services.database.term:
+        elif self._version != services.forecasts.version or self._reign != services.database.reign:
             now = services.sources.now
             began = now()
             for _ in Paced(self._changes.read(self._renew)):
@@ -68,7 +69,7 @@ class SurvivalWatch:
         """Remember which VMs have changed."""
         for change in changes:
             self._services.forecasts.note_vm(oid := int(change.key or 0))
-            if self._term is not None:
+            if self._reign is not None:
                 self._stale.add(oid)
 
     def _renew(self, call: Call) -> Steps[None]:
@@ -76,9 +77,9 @@ class SurvivalWatch:
         kept = self._services.forecasts
         version = kept.version
         restarting = self._with_own_policy
-        if self._term != self._services.database.term:
+        if self._reign != self._services.database.reign:
             self._stale = {int(oid or 0) for (oid,) in call.reader.rows(_LIVE_VMS)}
-            self._term = self._services.database.term
+            self._reign = self._services.database.reign
             restarting.clear()
         body_of = rows.select(Vm.KIND.table, "body", by="oid")
         for oid in list(self._stale):

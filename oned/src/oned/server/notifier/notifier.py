@@ -32,6 +32,7 @@ from oned.model.tables.entry import Reader
 from oned.model.tables.orders import Target
 from oned.model.zones import Zone
 from oned.node import Node
+from oned.raft.types import Reign
 from oned.resources.notifications import incidents, ledgers, messages, methods, receivers, recording
 from oned.resources.notifications.ledgers import Delivery, Ledger, News
 from oned.resources.notifications.messages import Message, Origin
@@ -122,7 +123,7 @@ class Notifier(Probe[Shared]):
         self._attempts: dict[str, _Attempts] = {}
         self._peers: Mapping[str, Shared] = {}
         self._has_leader = self._is_stopping = False
-        self._noted_term = 0
+        self._noted: Reign | None = None
         self._tasks = Supervisor()
         self._ask_others = changes.ask
         changes.ask = self._ask
@@ -199,7 +200,7 @@ class Notifier(Probe[Shared]):
         self._refresh()
         node, stored = self._node, self._stored
         if not (stored.receivers and stored.is_active) or node.is_removed:
-            self._noted_term = node.term
+            self._noted = node.reign
             return
         zone = node.overview()
         leads = node.leads()
@@ -309,17 +310,17 @@ class Notifier(Probe[Shared]):
 
     async def _record(self, zone: Overview) -> None:
         """Store this leader's failover, and what the ledgers lack. The next step tries again."""
-        stored, term = self._stored, self._node.term
+        stored, reign = self._stored, self._node.reign
         errors = {
             key: attempts.error
             for key, attempts in self._attempts.items()
             if key in stored.ledgers and attempts.error not in (None, stored.ledgers[key].error)
         }
         with suppress(Failure, ProposalError, StorageError):
-            if self._noted_term != term:
+            if self._noted != reign:
                 if text := self._describe_failover(zone):
-                    await self._changes.decide(recording.record_failover, term, text)
-                self._noted_term = term
+                    await self._changes.decide(recording.record_failover, reign.term, text)
+                self._noted = reign
             if errors or self._deliveries.all or stored.has_incidents:
                 await self._changes.decide(recording.update_ledgers, self._deliveries.all, errors)
 
