@@ -41,8 +41,11 @@ from oned.transactions.database import ReplicatedDatabase
 
 PATH = simple_http.PATH
 
-STOP_SECONDS = 2.0
-"""How long shutdown waits for calls in progress before it answers them with an error."""
+STOP_SECONDS = 5.0
+"""How long shutdown waits for calls in progress before it answers them with an error.
+
+A former leader forwards calls to its successor, whose first write can take seconds on a busy disk.
+"""
 
 _POLL_SECONDS = 0.01
 _LINGER_POLLS = 30
