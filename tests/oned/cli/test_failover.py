@@ -73,10 +73,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 @pytest.fixture
 def start(monkeypatch):
-    monkeypatch.setattr(failover, "SILENCE_SECONDS", 0.1)
     servers = []
 
     def start(*steps):
+        # In other tests, a short pause of the machine would pass for silence.
+        if "silent" in steps or "slow" in steps:
+            monkeypatch.setattr(failover, "SILENCE_SECONDS", 0.1)
         servers.append(server := Server())
         server.steps = list(steps)
         threading.Thread(target=server.serve_forever, args=(0.002,), daemon=True).start()
