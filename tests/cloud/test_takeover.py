@@ -18,7 +18,7 @@ from tests.cloud.restored_zones import COPY, ONEDB, give_keys, obeyed, onedb, pr
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
 
 
-def onezone(zone: LocalZone, *arguments: str) -> str:
+def onezone(zone: LocalZone, *arguments: str, code: int = 0) -> str:
     server = zone.servers[zone.wait_for_leader()[0]]
     environment = server.environment(
         auth_file=zone.auth_file, zone_endpoint=server.endpoint, bootstrap=""
@@ -26,8 +26,8 @@ def onezone(zone: LocalZone, *arguments: str) -> str:
     environment["ONE_XMLRPC"] = server.endpoint
     command = [ONEDB.with_name("onezone"), *arguments, "0"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stderr if code else done.stdout
 
 
 def settings(own: Path, followed: Path) -> str:
@@ -86,6 +86,7 @@ def test_a_drill_a_disaster_and_the_way_back(cloud: Cloud, zone: Servers, tmp_pa
             histories = obeyed(cloud)
             assert "nothing is lost" in onezone(zone.local, "promote")
             settle(lambda: obeyed(cloud) & histories)
+            assert "is connected to a leader" in onezone(standby, "activate", code=255)
             cloud.call("vm.action", "terminate-hard", later)
             cloud.wait_for_vm(later, State.DONE)
             cloud.wait_for_vm(guest.vm, State.RUNNING)

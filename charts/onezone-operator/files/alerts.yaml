@@ -275,8 +275,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has a host which says that another zone has taken over
-          description: It fences no host and restarts no VM. onezone show names the host.
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has learnt that another zone may have taken over
+          description: Only one of the two may run. onezone check says who reported it.
           runbook_url: docs/runbooks/OneZoneTakeoverReported.md
       - alert: OneZoneFederationLagging
         expr: max by (namespace, zone) (onezone:problem{name="federation"})

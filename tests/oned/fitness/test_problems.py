@@ -47,6 +47,7 @@ def certificate(days_left, lifetime, issuer=None):
         ({"federation": {"waiting": "why"}}, "federation_waiting CRITICAL"),
         ({"federation": {"is_recovering": True, "waiting": "", "lag": None}}, ""),
         ({"federation": {"silence_seconds": 61}}, "federation DEGRADED"),
+        ({"federation": {"is_replaced": True, "silence_seconds": 61}}, "takeover CRITICAL"),
         ({"takeover": "Stop it"}, "takeover CRITICAL"),
         ({"members": [BEHIND]}, "lagging DEGRADED"),
         ({"members": [BEHIND | {"last_contact_seconds": 60}]}, ""),

@@ -170,6 +170,7 @@ def lose_the_masters_site(tmp_path, place, zones):
     master.up()
     until(lambda: "was replaced" in master.federation().get("error", ""), SECONDS)
     assert parse_report(master.report()).federation.is_out
+    until(lambda: "takeover" in [it["name"] for it in master.report()["problems"]], SECONDS)
     with pytest.raises(OnedError, match="replaced"):
         master.call("user.allocate", "stray", "a-secret", "")
     add_users(zones, "returned")

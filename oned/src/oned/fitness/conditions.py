@@ -124,12 +124,15 @@ def _of_copies(archive: Section | None, standby: Section | None) -> Iterator[Fin
 
 
 def _of_federation(federation: Section) -> Iterator[Finding]:
-    """Yield a finding if this zone is a federation's blocked master, or an outdated slave.
+    """Yield a finding if this zone was replaced, or is a blocked master or an outdated slave.
 
     A master is blocked while it cannot finish its recovery from a backup. A slave is outdated if
     its master does not answer, or is far ahead.
     """
-    if reason := federation.get("waiting"):
+    if federation.get("is_replaced"):
+        text = "A promoted standby or a later copy has replaced this zone in its federation"
+        yield problems.TAKEOVER.found(text)
+    elif reason := federation.get("waiting"):
         text = f"This restored master changes no shared object yet: {reason.rstrip('.')}"
         yield problems.FEDERATION_WAITING.found(text)
     elif federation.get("silence_seconds", 0) > SILENT_MASTER_SECONDS:

@@ -508,7 +508,7 @@ TAKEOVER = Problem(
     "takeover",
     Severity.CRITICAL,
     Subject.ZONE,
-    "A host reports that another zone has taken over",
+    "A host or the federation reports that another zone has taken over",
     f"Find out which zone is in use, and stop the other: see {cite('standby')}.",
     runbook="OneZoneTakeoverReported",
 )

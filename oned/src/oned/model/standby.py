@@ -127,8 +127,9 @@ def advice(reader: Reader) -> str:
     zone = membership.zone_id(reader)
     if has_handed_over(reader):
         return (
-            "This zone has handed over to its standby, and is read-only. Promote the standby, or"
-            f" cancel the handover with 'onezone activate {zone}'"
+            "This zone has handed over to its standby, and is read-only. Once the standby is"
+            " promoted, stop this zone. Only until then may you cancel the handover with"
+            f" 'onezone activate {zone}'"
         )
     if read(reader) is None:
         return ""

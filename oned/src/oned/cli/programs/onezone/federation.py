@@ -346,7 +346,9 @@ def promote(session: Session, force: bool, confirm: bool) -> None:
             return ""
         if status.findtext("PROMOTING") == "0":
             reason = status.findtext("PROMOTION_ERROR") or "the master did not hand over in time"
-            raise CommandError(f"Zone {zone} stays a slave: {reason}")
+            raise CommandError(
+                f"Zone {zone} stays a slave: {reason}. If the master is lost for good, use --force."
+            )
         return _with_error("Waiting for the master to hand over", status)
 
     if not _follow(lambda: _status(session), progress, outages.OUTAGE_SECONDS):
