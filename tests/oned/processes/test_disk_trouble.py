@@ -212,9 +212,17 @@ async def test_a_server_that_is_started_on_a_full_disk_waits_for_space(tmp_path)
         await within(START_SECONDS, leads)
 
 
+def overwrite_half(database, _log, chance):
+    """A few pages would not do: the write-ahead log may have newer versions of them all."""
+    half = database.stat().st_size // 2
+    with database.open("r+b") as file:
+        file.seek(half)
+        file.write(chance.randbytes(half))
+
+
 DAMAGES = {
     "database cut": damage.cut,
-    "database overwritten": damage.overwrite,
+    "database overwritten": overwrite_half,
     "log cut": damage.cut_log,
     "log removed": damage.remove_log,
 }
