@@ -58,6 +58,8 @@ class Steps:
     def __init__(self, trial: CloudTrial) -> None:
         self._trial, self._users = trial, trial.users
         self._chance, self._numbers = trial.world.chance("steps"), count()
+        # A NIC loses an implied default with its first own group, but keeps a named group.
+        self._network_group = trial.world.chance("network's group").choice(("0", "101"))
         self.firewalls: Firewalls = {}
         self._disks: dict[int, dict[int, _Disk]] = {}
         self._backups: dict[int, _Moment] = {}
@@ -69,9 +71,9 @@ class Steps:
         calls: tuple[tuple[Any, ...], ...] = (
             ("user.allocate", "bob", "a-secret", "core", []),
             ("user.quota", 2, "VM = [ VMS = -1, CPU = -1 ]"),
-            ("vn.update", 0, UPDATES["use-fw"], 1),
             ("vn.add_ar", 0, "AR = [ TYPE = IP4, IP = 10.0.1.1, SIZE = 64 ]"),
             *(("secgroup.allocate", f"NAME = group{it}") for it in _GROUPS[1:]),
+            ("vn.update", 0, f"{UPDATES['use-fw']} SECURITY_GROUPS = {self._network_group}", 1),
             *(
                 ("image.allocate", f"NAME = {it} TYPE = DATABLOCK SIZE = 8 FORMAT = qcow2", 1)
                 for it in ("scratch", "ledger")
@@ -84,14 +86,14 @@ class Steps:
         self._trial.come_to_rest()
         text = "CPU = 0.5 MEMORY = 512 DISK = [ IMAGE_ID = 0 ] DISK = [ IMAGE_ID = 2 ]"
         text += " NIC = [ NETWORK_ID = 0, FILTER_MAC_SPOOFING = YES ]"
-        firewall = Firewall(frozenset("0"), frozenset(("IP", "MAC")))
+        firewall = self._new_firewall("IP", "MAC")
         for mode, more in (("INCREMENT", "CONTEXT = [ NETWORK = YES ]"), ("FULL", "")):
             config = f"BACKUP_CONFIG = [ MODE = {mode}, KEEP_LAST = 1, BACKUP_VOLATILE = YES ]"
             template = self._call("template.allocate", f"NAME = {mode} {text} {more} {config}")
             self._instantiate(template, [firewall])
         for vm in self._tables.live_vms:
             self._toggle_group(vm, 0, "100")
-            self._toggle_group(vm, 0, "0")  # The network's group allows everything.
+            self._toggle_group(vm, 0, self._network_group)
             self.backup(vm)
 
     def perform(self, name: str) -> list[Place]:
@@ -132,7 +134,7 @@ class Steps:
     def attach_nic(self, vm: Vm) -> None:
         self._call("vm.attachnic", vm.oid, "NIC = [ NETWORK_ID = 0 ]")
         for nic in self._tables.vms[vm.oid].nics[len(vm.nics) :]:
-            self.firewalls[vm.oid][int(nic["NIC_ID"])] = Firewall(frozenset("0"), frozenset(["IP"]))
+            self.firewalls[vm.oid][int(nic["NIC_ID"])] = self._new_firewall("IP")
 
     def detach_nic(self, vm: Vm) -> None:
         nic = self._chance.choice(list(self.firewalls[vm.oid]))
@@ -143,12 +145,16 @@ class Steps:
         nic = self._chance.choice(list(self.firewalls[vm.oid]))
         self._toggle_group(vm, nic, self._chance.choice(_GROUPS))
 
+    def _new_firewall(self, *filters: str) -> Firewall:
+        return Firewall(frozenset([self._network_group]), frozenset(filters))
+
     def _toggle_group(self, vm: Vm, nic: int, group: str) -> None:
         old = self.firewalls[vm.oid][nic]
         verb = "detachsg" if group in old.groups else "attachsg"
         if self._call(f"vm.{verb}", vm.oid, nic, int(group)) is not None:
-            # Without its last own group, a NIC gets default again.
-            groups = old.groups ^ {group} or frozenset("0") - {group}
+            # Without its last own group, a NIC gets an implied default again.
+            implied = frozenset("0") & {self._network_group}
+            groups = old.groups ^ {group} or implied - {group}
             self.firewalls[vm.oid][nic] = old._replace(groups=groups)
 
     # --- snapshots ---------------------------------------------------------------------
