@@ -45,10 +45,10 @@ def restore(master: onezones.Zone, slave: onezones.Zone) -> None:
     assert message.endswith("exec -it first-0 -- onezone federation resume")
     events = ("-n", master.namespace, "get", "events", "--field-selector=reason=MasterWaiting")
     kube.wait_until("an Event tells", lambda: kube.kubectl_json(*events)["items"], timeouts.STEP)
-    assert ("later" in users(master), "later" in users(slave)) == (False, True)
 
     # The master's pod is replaced once more, to release the backup's storage.
     master.wait_until_waiting_for("MasterWaiting", timeouts.SERVER_BACK)
+    assert ("later" in users(master), "later" in users(slave)) == (False, True)
     assert "later" in run(master, "onezone", "federation", "resume", "--yes")
     master.wait_until_reconciled()
     wait_until_shared(master, slave, "restored")
