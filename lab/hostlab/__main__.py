@@ -99,7 +99,7 @@ def _prepare(verb: str, debian: tuple[int, ...]) -> None:
             packages.install(*packages.FOR_UEFI)
             guests.build(guests.UEFI_SOURCE)
         case "prepare-stand-ins":
-            packages.install(*stand_ins.PACKAGES, "ovmf", "swtpm")
+            packages.install(*stand_ins.PACKAGES, "ovmf", "swtpm-tools")
             stand_ins.prepare()
         case _:
             packages.install(*_PACKAGES[verb])

@@ -206,6 +206,7 @@ TPM_FAULTS = {
     "socket": (_swtpm('set -- "${@/path=/path=/denied}"'), "does not start"),
     "state": (_swtpm('set -- "${@/dir=*,/dir=/usr,}"'), "cannot write its state"),
     "lock": (_swtpm(CLOSE_INHERITED), "does not keep its lock"),
+    "tools": ("mount --bind /dev/null /usr/bin/swtpm_setup", "install.* swtpm-tools"),
     "libvirt": (
         shadowed(
             "virsh", 'set -o pipefail; /usr/bin/virsh "$@" | sed "s/daemon: .*/daemon: 8.0.0/"'
@@ -218,7 +219,7 @@ TPM_FAULTS = {
 @pytest.mark.parametrize("name", TPM_FAULTS)
 def test_a_tpm_that_would_not_start_is_named(cloud: Cloud, host: Host, name: str) -> None:
     cause, text = TPM_FAULTS[name]
-    repair = "rm -f /usr/local/bin/{swtpm,virsh}"
+    repair = "rm -f /usr/local/bin/{swtpm,virsh}; umount -q /usr/bin/swtpm_setup || true"
     with broken(host, cause, repair):
         reported(cloud, host, "SWTPM", "NO")
     assert_named(cloud, host, Fault(cause, f"It gets no VMs with a TPM: .*{text}", repair))

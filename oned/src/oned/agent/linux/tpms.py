@@ -28,6 +28,9 @@ _POLL_SECONDS = 0.1
 _POLLS_MAX = 100
 _NO_LATE_WRITE = "disable-auto-shutdown"
 """From 0.8, swtpm saves its state when it ends. After a migration that state is outdated."""
+_TOOLS = ("swtpm_setup", "swtpm_ioctl")
+"""libvirt refuses a TPM without these programs, even one that it does not start."""
+_NO_TPMS = "It gets no VMs with a TPM"
 
 
 class _Tpms:
@@ -80,6 +83,11 @@ class _Tpms:
         """
         if not (programs.is_installed("swtpm") and programs.is_installed("virsh")):
             return ""
+        try:
+            for tool in _TOOLS:
+                programs.find(tool, "swtpm-tools")
+        except programs.NotInstalled as error:
+            return f"{_NO_TPMS}: {error}"
         parent = await files.in_thread(files.nearest_existing, datastores)
         involved = [programs.find("swtpm"), programs.find("virsh")]
         involved += [tpm_setup.PROFILE, tpm_setup.LOCAL_RULES]
@@ -90,7 +98,7 @@ class _Tpms:
             version = setup.libvirt_version(await libvirt.query("version", "--daemon"))
             self._fault = tpm_setup.too_old(version) or await self._try_in(parent)
             self._worked_with = None if self._fault else installation
-        return self._fault and f"It gets no VMs with a TPM: {self._fault}"
+        return self._fault and f"{_NO_TPMS}: {self._fault}"
 
     async def _try_in(self, parent: str) -> str:
         """Try an emulator in a temporary directory in ``parent``; return why it fails, or "".
