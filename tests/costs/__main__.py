@@ -1,6 +1,7 @@
 """Counts what common operations cost, and fails if one exceeds its budget by more than 3 %."""
 
 import argparse
+import faulthandler
 import gc
 import os
 import sys
@@ -10,6 +11,9 @@ from pathlib import Path
 from tests.costs import budgets
 from tests.costs.budgets import Cost
 from tests.costs.stage import Stage
+
+HANG_SECONDS = 170
+"""After this much real time, the run prints its stack and fails."""
 
 
 def measure() -> dict[str, Cost]:
@@ -30,6 +34,7 @@ def main() -> int:
     asked = parser.parse_args()
     if sys.flags.hash_randomization:  # The order of sets must repeat.
         os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})
+    faulthandler.dump_traceback_later(HANG_SECONDS, exit=True)
     costs = measure()
     for operation, cost in costs.items():
         print(f"{operation}: {', '.join(f'{n:g} {unit}' for unit, n in cost.amounts.items())}")
