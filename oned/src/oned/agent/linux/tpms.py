@@ -12,7 +12,7 @@ import socket as sockets
 from contextlib import suppress
 from functools import cache
 
-from oned.agent.errors import Failed, Unavailable
+from oned.agent.errors import Failed, NotInstalled, Unavailable
 from oned.agent.facets.tpms import Tpms
 from oned.agent.findings import setup
 from oned.agent.linux import apparmor, files, libvirt, programs
@@ -86,7 +86,7 @@ class _Tpms:
         try:
             for tool in _TOOLS:
                 programs.find(tool, "swtpm-tools")
-        except programs.NotInstalled as error:
+        except NotInstalled as error:
             return f"{_NO_TPMS}: {error}"
         parent = await files.in_thread(files.nearest_existing, datastores)
         involved = [programs.find("swtpm"), programs.find("virsh")]
