@@ -29,6 +29,7 @@ class Requests:
         goal: the state that the last accepted call asked for.
         excused: other states in which it may end: the goals of calls with an unknown outcome, and
             what failures of its host or guest explain.
+        is_network_changed: its network was updated after the last call that starts its guest.
         is_reboot_due: the last call was a reboot, and the guest has not got it yet.
         expected: the last accepted call and the VM before it, unless that VM was busy.
         may_abort: a command has failed on its host, or a call has an unknown outcome.
@@ -43,6 +44,7 @@ class Requests:
     calls: list[str] = field(default_factory=list)
     goal: str = ""
     excused: set[str] = field(default_factory=set)
+    is_network_changed: bool = False
     is_reboot_due: bool = False
     expected: tuple[Verb, Vm] | None = None
     may_abort: bool = False
@@ -70,6 +72,7 @@ class Requests:
             self.excused.update(_ANY_END)
         elif outcome is Outcome.OK:
             self.goal = _GOALS.get(operation, self.goal)
+            self.is_network_changed &= operation not in STARTS
         elif operation in _GOALS:
             self.excused.add(_GOALS[operation])
 

@@ -61,6 +61,8 @@ async def perform(trial: CloudTrial, script: str) -> None:
             trial.heal_hosts()
         elif word in UPDATES:
             await trial.users.administer("one.vn.update", 0, UPDATES[word], 1)
+            for requests in trial.world.judge.requests.values():
+                requests.is_network_changed = True
         elif word in ("flush", "enable", "bring-back"):
             await trial.users.maintain(word)
         elif word in fencing.WORDS:

@@ -31,8 +31,8 @@ def at_rest(evidence: Evidence) -> Findings:
             yield "a guest has its VM's settings", f"{vm} has {domain.size}"
         cd = host.files.read(attribute(domain.devices, "disk[@device='cdrom']/source", "file"))
         for item in vm.xml.iterfind("TEMPLATE/CONTEXT/*"):
-            if item.tag.endswith("_VLAN_ID"):
-                continue  # The host tags the frames, so a new VLAN needs no new CD.
+            if item.tag.endswith("_VLAN_ID") and (requests.is_network_changed or was_saved):
+                continue  # The host tags the frames, so only a boot brings a CD with the new VLAN.
             quoted = (item.text or "").replace("'", "'\\''")
             if not isinstance(cd, bytes) or f"{item.tag}='{quoted}'".encode() not in cd:
                 yield "a guest has its VM's settings", f"{vm} lacks {item.tag} in its context"
