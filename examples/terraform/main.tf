@@ -1,7 +1,7 @@
 # Two VMs behind a security group. See docs/how-to/terraform-and-ansible.md.
 terraform {
   required_providers {
-    opennebula = { source = "OpenNebula/opennebula" }
+    opennebula = { source = "OpenNebula/opennebula", version = "~> 1.6" }
   }
 }
 
@@ -61,7 +61,8 @@ resource "opennebula_virtual_machine" "shop" {
     SSH_PUBLIC_KEY = "$USER[SSH_PUBLIC_KEY]"
   }
   disk {
-    image_id = opennebula_image.shop.id
+    disk_label = "system"
+    image_id   = opennebula_image.shop.id
   }
   nic {
     # Referring to the range makes the VM wait for its addresses.
