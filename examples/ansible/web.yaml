@@ -6,12 +6,13 @@
   gather_facts: false
   vars:
     image_path: /var/tmp/debian.qcow2
+    datastore_id: 1
   tasks:
     - name: Import the image
       community.general.one_image:
         name: web
         create: true
-        datastore_id: 1
+        datastore_id: "{{ datastore_id }}"
         template: |
           PATH = "{{ image_path }}"
           DEV_PREFIX = vd

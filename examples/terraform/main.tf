@@ -13,13 +13,17 @@ variable "image_path" {
   default = "/var/tmp/debian.qcow2"
 }
 
+variable "datastore_id" {
+  default = 1
+}
+
 variable "memory" {
   default = 512
 }
 
 resource "opennebula_image" "shop" {
   name         = "shop"
-  datastore_id = 1
+  datastore_id = var.datastore_id
   path         = var.image_path
   dev_prefix   = "vd"
 }
