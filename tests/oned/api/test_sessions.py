@@ -1,5 +1,6 @@
 """Sessions are remembered as long as they are good."""
 
+import base64
 import hashlib
 
 import pytest
@@ -111,6 +112,24 @@ def test_an_umask_of_the_user_counts_unless_it_is_none(authenticator, database):
 def test_bad_cipher_tokens(token):
     assert open_cipher_token("0" * 64, token, "a:b") is None
     assert open_cipher_token("short", token, "a:b") is None
+
+
+@pytest.mark.parametrize(
+    "token",
+    [
+        pytest.param("D21pak6ju2X6sd8prLmNUA==", id="7.4.1"),
+        pytest.param("7xlCK7tL4YvKmWfBTVYGiMsCEbM0WmFHVhPnvxFBjsypWh8eTIjWow==", id="7.5.80"),
+    ],
+)
+def test_a_token_that_opennebula_has_made_is_opened(token):
+    stored = hashlib.sha256(b"a-secret").hexdigest()
+    assert open_cipher_token(stored, token, "s:alice") == 1234
+    assert open_cipher_token(stored, token, "s:bob") is None
+    assert open_cipher_token("0" * 64, token, "s:alice") is None
+    sealed = base64.b64decode(token)
+    for at in range(len(sealed)):
+        changed = sealed[:at] + bytes([sealed[at] ^ 1]) + sealed[at + 1 :]
+        assert open_cipher_token(stored, base64.b64encode(changed).decode(), "s:alice") is None
 
 
 def test_a_cipher_token_is_opened():
