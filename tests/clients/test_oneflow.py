@@ -8,6 +8,7 @@ It is set up as the guide says: ``onezone configure`` and ``oned while-leading``
 import asyncio
 import base64
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -59,10 +60,10 @@ class FrontEnds:
         shutil.copytree(Path(INSTALLED, "etc"), location / "etc")
         settings = location / "etc" / "oneflow-server.conf"
         # A dummy VM may run before OneFlow has subscribed. It then looks again after wait_timeout.
-        settings.write_text(
-            f"{settings.read_text()}\n:host: 127.0.0.1\n:port: {self.port}\n:wait_timeout: 3\n"
-            ":default_cooldown: 1\n:autoscaler_interval: 2\n"
-        )
+        own = {":host": "127.0.0.1", ":port": self.port, ":wait_timeout": 3}
+        own |= {":default_cooldown": 1, ":autoscaler_interval": 2}
+        text = re.sub(rf"(?m)^({'|'.join(own)}):.*", "", settings.read_text())
+        settings.write_text(text + "".join(f"\n{key}: {value}" for key, value in own.items()))
         environment = os.environ | {
             "ONE_LOCATION": str(location),
             "ONE_AUTH": str(self.zone.local.auth_file),

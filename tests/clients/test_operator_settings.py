@@ -1,6 +1,6 @@
 """The real FireEdge and OneFlow start with the settings that the operator renders, and log in.
 
-Only the addresses are replaced, by those of a zone on loopback.
+Only the addresses are replaced, by those of a zone on loopback. It serves HTTPS, as a OneZone does.
 """
 
 import base64
@@ -21,6 +21,7 @@ from onezone_operator.resources.companion_objects import build_companion
 from onezone_operator.resources.companions.base import Link
 from onezone_operator.resources.companions.fireedge import FireEdge
 from onezone_operator.resources.companions.oneflow import OneFlow
+from tests.clients.https_zone import Server
 from tests.operator.support.facts import build_zone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
@@ -35,8 +36,18 @@ def installed(variable):
     return Path(os.environ[variable]).absolute()
 
 
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    started = Server(tmp_path_factory.mktemp("zone") / "server", "127.0.0.28")
+    try:
+        started.found()
+        yield started
+    finally:
+        started.stop()
+
+
 @pytest.fixture
-def start(zone, follower, tmp_path):
+def start(server, tmp_path):
     """Start a program as its pod would, and return a function that sends it a request."""
     processes = []
 
@@ -44,22 +55,25 @@ def start(zone, follower, tmp_path):
         port, closed = free_ports(2)
         declared = build_zone(**{companion.field: {"image": "any"}})
         host = f"zone.{declared.namespace}.svc"
-        link = Link(0, {0: ("OpenNebula", f"http://{host}:2633/RPC2")}, 1, "", "")
+        link = Link(0, {0: ("OpenNebula", f"https://{host}:2633/RPC2")}, 1, "", "")
         files = build_companion(declared, companion, link)[0]["data"]
         text = files[companion.settings_file].replace(f": {companion.port}", f": {port}")
-        text = text.replace(f"http://{host}:2633/RPC2", follower["endpoint"])
+        text = text.replace(f"https://{host}:2633/RPC2", server.url)
         text = text.replace(f"{host}:2101", f"127.0.0.1:{closed}").replace("0.0.0.0", "127.0.0.1")
         contents = {f"etc/{companion.settings_file}": text}
         for path in map(Path, companion.other_files):
             contents[f"var/{path.relative_to('/var/lib/one')}"] = files[path.name]
         for key in companion.keys:
-            keys = zone.directory / follower["name"] / "var" / ".one"
-            contents[f"var/.one/{key}"] = (keys / key).read_text()
+            contents[f"var/.one/{key}"] = (server.var / ".one" / key).read_text()
         for name, content in contents.items():
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / name).write_text(content)
-        location = {"ONE_LOCATION": str(tmp_path), "RUBYLIB": str(tmp_path / "lib" / "ruby")}
-        processes.append(subprocess.Popen(command, env=os.environ | location))
+        variables = {
+            "ONE_LOCATION": str(tmp_path),
+            "RUBYLIB": str(tmp_path / "lib" / "ruby"),
+            companion.authority_variable: str(server.etc / "tls" / "ca.crt"),
+        }
+        processes.append(subprocess.Popen(command, env=os.environ | variables))
 
         def request(path, body=None, **headers):
             url, headers["Content-Type"] = f"http://127.0.0.1:{port}/{path}", "application/json"
@@ -83,8 +97,8 @@ def start(zone, follower, tmp_path):
 
 
 @pytest.fixture(scope="module")
-def user(one):
-    one.user.allocate("settings", "a-secret", "core")
+def user(server):
+    server.succeeds("oneuser", "create", "settings", "a-secret")
     return "settings", "a-secret"
 
 
