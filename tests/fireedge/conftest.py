@@ -1,6 +1,7 @@
 """An unmodified FireEdge beside the demo zone, and a browser tab for each of two users.
 
 ``FIREEDGE_DIR`` names the directory ``src/fireedge`` of OpenNebula's source, after its build.
+The names of the pages' elements are those of its tag ``release-7.5.80``.
 """
 
 import os

@@ -10,6 +10,7 @@ PATIENCE_MS = 120_000
 """FireEdge starts a Node process for each call."""
 
 NEXT, ACCEPT = "stepper-next-button", "dg-accept-button"
+SNAPSHOT_NAME = "snapshot-create-dialog-form-name"
 
 _QUIET_MS = 400
 _API = "/fireedge/api/"

@@ -4,7 +4,7 @@ import pytest
 
 from oned.cli.client import ApiError
 from tests.fireedge.cloud import DEMO_DATASTORE, TENANT, find, run_vm, shown, wait_for
-from tests.fireedge.sunstone import ACCEPT, NEXT
+from tests.fireedge.sunstone import ACCEPT, NEXT, SNAPSHOT_NAME
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
@@ -34,7 +34,7 @@ def test_a_tenant_sets_a_key_and_creates_a_template_and_a_vm(demo, tenant):
     template = find(demo, "template", "web")
 
     tenant.go("/vm/create")
-    tenant.click(f"vm-templates-{template}")
+    tenant.click(f"vm-template-{template}")
     tenant.fill("information-name", "web-1")
     tenant.click(NEXT, NEXT)
     vm = find(demo, "vm", "web-1")
@@ -57,7 +57,7 @@ def test_a_tenant_attaches_a_disk_takes_a_snapshot_and_gets_a_console(demo, tena
     )
 
     tenant.click("tab-snapshot", "snapshot-create")
-    tenant.fill("form-dg-name", "before")
+    tenant.fill(SNAPSHOT_NAME, "before")
     tenant.click(ACCEPT)
     tenant.shows("snapshots-0", "before")
     assert shown(demo, "vm", vm, "TEMPLATE/SNAPSHOT/NAME") == ["before"]

@@ -7,7 +7,7 @@ import pytest
 from lab.processes import wait_until
 from oned.cli.server.local_zone import LocalZone
 from tests.fireedge.cloud import TENANT, run_vm, shown
-from tests.fireedge.sunstone import ACCEPT
+from tests.fireedge.sunstone import ACCEPT, SNAPSHOT_NAME
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
@@ -31,7 +31,7 @@ def test_forms_and_live_updates_outlive_the_leader(demo, tenant):
     watch("resume", "Running")
 
     tenant.click(f"vms-{vm}", "tab-snapshot", "snapshot-create")
-    tenant.fill("form-dg-name", "once")
+    tenant.fill(SNAPSHOT_NAME, "once")
     demo.send(SIGKILL, FIRST)
     tenant.click(ACCEPT)
     tenant.shows("snapshots-0", "once")

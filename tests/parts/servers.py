@@ -212,7 +212,8 @@ SERVERS = (
     Part(
         "fireedge",
         "OpenNebula's Sunstone in Chromium: every page, its forms, a failover and two zones. "
-        "Skipped unless `FIREEDGE_DIR` names a built `src/fireedge` of OpenNebula. "
+        "Skipped unless `FIREEDGE_DIR` names a built `src/fireedge` of OpenNebula's "
+        "`release-7.5.80`. "
         "`test_credentials.py` needs only its server, and no browser",
         ("tests/fireedge/",),
         needs=("browser", "OpenLDAP", "QR reader"),
