@@ -27,9 +27,9 @@ API_PORT, ADMIN_PORT = 2633, 2636
 _NAME = re.compile(r'NAME = "([^"]+)"')
 _READS = {
     "one.zonepool.info": "<ZONE_POOL><ZONE><ID>0</ID><NAME>OpenNebula</NAME><TEMPLATE>"
-    "<ENDPOINT>http://cloud.example:2633/RPC2</ENDPOINT></TEMPLATE></ZONE></ZONE_POOL>",
+    "<ENDPOINT>https://cloud.example:2633/RPC2</ENDPOINT></TEMPLATE></ZONE></ZONE_POOL>",
     "one.zone.info": "<ZONE><ID>0</ID><TEMPLATE>"
-    "<ENDPOINT>http://cloud.example:2633/RPC2</ENDPOINT></TEMPLATE></ZONE>",
+    "<ENDPOINT>https://cloud.example:2633/RPC2</ENDPOINT></TEMPLATE></ZONE>",
     "one.serveradmin.info": "<SERVERADMIN><PASSWORD>simulated</PASSWORD></SERVERADMIN>",
 }
 
