@@ -187,6 +187,7 @@ def replace_authority(lab: Lab) -> None:
         shake(servers[-1].server, trusting(first.certificate))
 
 
+@pytest.mark.skipif(oldest.IS_CHOSEN, reason="the oldest Kubernetes refuses cert-manager's CRDs")
 @pytest.mark.timeout(300, func_only=True)
 def test_certificate_of_cert_manager(lab: Lab):
     lab.api.make_namespace(NAMESPACE)
