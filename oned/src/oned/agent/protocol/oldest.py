@@ -27,7 +27,7 @@ class Oldest(NamedTuple):
 
 KUBERNETES = Oldest("Kubernetes", (1, 29), "for the operator")
 HELM = Oldest("Helm", (3, 14), "for the chart")
-SQLITE = Oldest("SQLite", (3, 36), "on servers that were installed with pip")
+SQLITE = Oldest("SQLite", (3, 38), "on servers that were installed with pip")
 MARIADB = Oldest("MariaDB", (10, 5), "for the copy in MySQL")
 MYSQL = Oldest("MySQL", (8, 0, 17), "instead of MariaDB")
 PYTHON = Oldest("Python", (3, 9), "on hosts, storage hosts and backup servers")
