@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 from cryptography import x509
 
+from lab import oldest
 from lab.operatorlab.lab import Lab
 from lab.processes import wait_until
 from oned.net import tls
