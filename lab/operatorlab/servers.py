@@ -17,6 +17,7 @@ from typing import Any
 import aiohttp
 from aiohttp import web
 
+from onezone_operator import naming
 from onezone_operator.zone.failures import KIND_HEADER
 
 __all__ = ["Servers"]
@@ -27,9 +28,8 @@ API_PORT, ADMIN_PORT = 2633, 2636
 _NAME = re.compile(r'NAME = "([^"]+)"')
 _READS = {
     "one.zonepool.info": "<ZONE_POOL><ZONE><ID>0</ID><NAME>OpenNebula</NAME><TEMPLATE>"
-    "<ENDPOINT>https://cloud.example:2633/RPC2</ENDPOINT></TEMPLATE></ZONE></ZONE_POOL>",
-    "one.zone.info": "<ZONE><ID>0</ID><TEMPLATE>"
-    "<ENDPOINT>https://cloud.example:2633/RPC2</ENDPOINT></TEMPLATE></ZONE>",
+    "<ENDPOINT>{endpoint}</ENDPOINT></TEMPLATE></ZONE></ZONE_POOL>",
+    "one.zone.info": "<ZONE><ID>0</ID><TEMPLATE><ENDPOINT>{endpoint}</ENDPOINT></TEMPLATE></ZONE>",
     "one.serveradmin.info": "<SERVERADMIN><PASSWORD>simulated</PASSWORD></SERVERADMIN>",
 }
 
@@ -165,7 +165,9 @@ class Servers:
         if server != zone.leader:
             return _answer(False, "this server does not lead")
         if method in _READS:
-            return _answer(True, _READS[method])
+            namespace, name = next(key for key, each in self._zones.items() if each is zone)
+            endpoint = naming.zone_endpoint(name, namespace, scheme=request.scheme)
+            return _answer(True, _READS[method].format(endpoint=endpoint))
         if not str(method).startswith("one.zone."):
             return await self._forward(str(method), parameters)
         if method == "one.zone.addserver":
