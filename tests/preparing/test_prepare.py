@@ -319,7 +319,7 @@ def test_with_dnf_it_installs_the_packages_of_rhel_and_asks_about_selinux(site: 
     assert "change:" not in node.run("sh", "-c", site.script())
 
 
-@pytest.mark.parametrize("is_storage", [False, True])
-def test_shellcheck_accepts_the_script(is_storage: bool) -> None:
-    script = build_script("ssh-ed25519 AAAA", is_storage=is_storage)
+@pytest.mark.parametrize("options", [{}, {"is_storage": True}, {"weakens_selinux": True}])
+def test_shellcheck_accepts_the_script(options) -> None:
+    script = build_script("ssh-ed25519 AAAA", **options)
     subprocess.run(["shellcheck", "-"], input=script, text=True, check=True)

@@ -331,7 +331,7 @@ _IS_PERMISSIVE = (
     "! has_line /sys/fs/selinux/enforce 1 && ! has_line /etc/selinux/config SELINUX=enforcing"
 )
 _REFUSE_SELINUX = f"""
-{_IS_PERMISSIVE} ||
+{{ {_IS_PERMISSIVE}; }} ||
     fail 'SELinux is enforcing, now or from the next boot, and OneZone has no policy for it.' \\
         'With --selinux-permissive, onehost prepare makes the whole host permissive.' \\
         'Nothing then confines a guest that escapes from QEMU.'
