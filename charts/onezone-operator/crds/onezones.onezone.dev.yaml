@@ -868,7 +868,7 @@ spec:
                         type: string
                   ports:
                     description: TCP ports of receivers that spec.networkPolicy lets the servers reach
-                      at any address, in addition to 443.
+                      at any address, in addition to 443. By default, the mail ports 25, 465 and 587.
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic

@@ -20,4 +20,4 @@ class Notifications(Model):
         default_factory=lambda: [25, 465, 587]
     )
     """TCP ports of receivers that spec.networkPolicy lets the servers reach at any address, in
-    addition to 443."""
+    addition to 443. By default, the mail ports 25, 465 and 587."""
