@@ -5,7 +5,7 @@ cannot be reached.
 """
 
 import asyncio
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -106,6 +106,8 @@ class Monitor:
         self._settling: dict[int | None, object] = {}
         """VMs whose last order may be newer than their host's report, each with the ``_closed``
         list that has that order."""
+        self._outdated: defaultdict[int, set[int | None]] = defaultdict(set)
+        """By host, the VMs of the orders that have closed since its last report arrived."""
         self._refreshing: dict[int, asyncio.Event] = {}
         self._lost_vms = LostVms(changes, tasks)
 
@@ -124,6 +126,7 @@ class Monitor:
             del self._watched[oid], self._ids[former.name]
             self._reports.pop(oid, None)
             self._without_halts.discard(oid)
+            self._outdated.pop(oid, None)
             for task in ("host", "lost"):
                 self._tasks.cancel((task, oid))
         if host and host.state != OFFLINE:
@@ -179,6 +182,7 @@ class Monitor:
         if (oid := self._ids.get(row.target.host)) is not None:
             vm_id = row.oid if row.kind == Vm.KIND.root else None
             self._settling[vm_id] = self._closed
+            self._outdated[oid].add(vm_id)
             if not self._closed:
                 self._tasks.start(("settle", object()), self._settle)
             self._closed.append((oid, vm_id))
@@ -236,7 +240,7 @@ class Monitor:
                 self._tasks.cancel(("lost", host.oid))
                 self._reported(host.oid, report)
                 await self._notice_reboot(host.oid, report)
-                self._reports[host.oid] = self._changes.services.now(), report
+                self._keep(host.oid, report)
                 current = self._watched[host.oid].host
                 self._samples.publish(self._changes.read(sampling.take, current, report))
                 if is_new and (hardware := report.get("inventory")):
@@ -246,6 +250,11 @@ class Monitor:
                 if is_new and (addresses := report.get("addresses")):
                     await self._changes.decide(records.record_addresses, host.oid, addresses)
                 await self._compare(host.oid)
+
+    def _keep(self, oid: int, report: Report) -> None:
+        """Cache ``report`` as the latest one of host ``oid``."""
+        self._reports[oid] = self._changes.services.now(), report
+        self._outdated.pop(oid, None)
 
     async def _record(self, watched: _Watched, report: Report) -> None:
         """Write a host's report to the database.
@@ -328,10 +337,12 @@ class Monitor:
         host ``oid``.
 
         Does nothing if one of the VM's orders has just closed, because the report may be older than
-        that.
+        that. A halt in a report that is known to be older waits for the next report: a migration
+        or a snapshot pauses its guest, and a slow host may take long to report the end of that.
         """
         # Checked in the decision, which may have waited for the end of the order.
-        if vm_id not in self._settling:
+        is_outdated = vm_id in self._outdated.get(oid, ()) and f"one-{vm_id}" in report["halted"]
+        if vm_id not in self._settling and not is_outdated:
             halts.compare(call, vm_id, oid, report)
 
     async def _settle(self) -> None:

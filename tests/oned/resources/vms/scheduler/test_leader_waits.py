@@ -119,7 +119,13 @@ async def test_resched_waits_for_the_window(leader):
     assert zone.hosts() != before
 
 
-async def test_a_halt_is_not_believed_right_after_an_order(known, tasks, monkeypatch):
+@pytest.mark.parametrize(
+    ("settle_seconds", "reports_again", "error"),
+    [(3600, True, ""), (0, False, ""), (0, True, "The domain is paused")],
+)
+async def test_a_halt_is_believed_only_from_a_report_after_the_last_order(
+    known, tasks, monkeypatch, *, settle_seconds, reports_again, error
+):
     cloud = Cloud(known)
     cloud.start()
     watcher = monitor.Monitor(Changes(known), None, tasks, None)
@@ -129,13 +135,12 @@ async def test_a_halt_is_not_believed_right_after_an_order(known, tasks, monkeyp
     order = cloud.order()
     cloud.answer("reboot", running=True)
     paused = REPORT | {"domains": {"one-0": cloud.vm().deploy_id}, "halted": {"one-0": "paused"}}
-    known.observed.hosts[0] = known.now, paused
-    errors = []
+    watcher._keep(0, paused)
     monkeypatch.setattr(monitor, "_GATHER_SECONDS", 0)
-    for seconds in (3600, 0):
-        monkeypatch.setattr(monitor, "SETTLE_SECONDS", seconds)
-        watcher.order_closed(order)
-        await watcher._compare(0)
-        await turn()
-        errors.append(cloud.vm().template.get("ERROR").partition("MONITOR: ")[2])
-    assert errors == ["", "The domain is paused"]
+    monkeypatch.setattr(monitor, "SETTLE_SECONDS", settle_seconds)
+    watcher.order_closed(order)
+    if reports_again:
+        watcher._keep(0, paused)
+    await watcher._compare(0)
+    await turn()
+    assert cloud.vm().template.get("ERROR").partition("MONITOR: ")[2] == error
